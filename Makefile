@@ -21,7 +21,7 @@ UNIT        := ./cluster/... ./cmd/... ./fsm/... ./lb/... ./proxy/...
 # These start no goroutine, and the race detector makes their generated tests ten times slower.
 SERIAL      := ./proxy/media/... $(addprefix ./proxy/,session/failover channel/mediafile http/hls/continuity http/hls/link)
 # These have targets of their own.
-SUITES      := $(addprefix ./test/,bench e2e judge netns real spelling)
+SUITES      := $(addprefix ./test/,bench e2e kit/judge kit/netns real spelling)
 # The packages of the first list that are not in the second.
 except       = $$(go list -tags full $(1) | grep -vxF "$$(go list -tags full $(2))")
 HARNESS     := $(call except,./test/...,$(SUITES))
@@ -86,7 +86,7 @@ long: deps cross e2e-long fuzz faults chaos soak healthy ## what is slow by natu
 # Without a package argument, go test also prints the summary of a run that passes.
 real: SEEDS ?= 20
 real: judge ## whole shows on real origins; SEEDS=n (20) from SEED=n (1), ORIGIN=srs or a version, PARALLEL=n (4); 90 minutes, then a channel for SOAK (1h)
-	go test -C test/origintest -tags full -count=1
+	go test -C test/kit/origintest -tags full -count=1
 	go test -C test/real -tags full -count=1 -timeout 12h -parallel $(PARALLEL) -seed $(SEED) -seeds $(SEEDS) -origin '$(ORIGIN)' -skip Marathon
 	go test -C test/e2e -tags full,long -count=1 -timeout 1h -run 'Guides|Readme'
 	go test -C test/real -tags full -count=1 -timeout 25h -v -run Marathon -duration $(SOAK) -origin '$(ORIGIN)'
@@ -133,7 +133,7 @@ mutate: ## inject bugs one at a time and check that a test catches each
 	go test -tags full,long -count=1 -timeout 30m ./test/mutation -v
 
 e2e: build ## the real binary, real origins and encoders, hosts in network namespaces
-	go test -tags full -count=1 -timeout 30m -parallel 12 ./test/netns ./test/e2e
+	go test -tags full -count=1 -timeout 30m -parallel 12 ./test/kit/netns ./test/e2e
 
 # These media tests also run with other values of -relay-tick.
 TICKED := PlaysByEveryProtocol|BytesAreThoseOfTheOrigin|RelayedMessageForMessage|PublishedAgainOnItsConnection|LeaderIsKilledWhileStreamsFlow|ConnectedClientsAreServed
@@ -143,7 +143,7 @@ e2e-long: build $(CYCLONEDX) $(NFPM) ## e2e with full crowds, releases, upgrades
 	for tick in 0 20ms; do TEST_PROXY_RELAY_TICK=$$tick go test -tags full -count=1 -timeout 10m -parallel 4 -run '$(TICKED)' ./test/e2e || exit; done
 
 judge: ## test the judge of media with damaged recordings
-	go test -tags full ./test/judge
+	go test -tags full ./test/kit/judge
 
 # The table of origins judges no pauses, so more of its checks run at once.
 shows: ## a few fixed shows on the real origins of this machine

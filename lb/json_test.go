@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"srsx/lb"
-	"srsx/test/proxytest"
+	"srsx/test/kit/proxytest"
 )
 
 func listOf(entry string, count int) []byte {

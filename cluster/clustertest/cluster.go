@@ -19,7 +19,7 @@ import (
 	"srsx/cluster/internal/disktest"
 	"srsx/cluster/node"
 	"srsx/fsm"
-	"srsx/test/waittest"
+	"srsx/test/kit/waittest"
 )
 
 // multiplier stretches raft's timeouts. On the real clock, a leader that shares few cores with many

@@ -8,7 +8,7 @@ import (
 
 	"srsx/cluster/clustertest"
 	"srsx/cluster/node"
-	"srsx/test/waittest"
+	"srsx/test/kit/waittest"
 )
 
 func TestFollowersLearnOfACommitWithoutFurtherEntries(t *testing.T) {

@@ -9,8 +9,8 @@ import (
 
 	"srsx/cluster/clustertest"
 	"srsx/cluster/node"
-	"srsx/test/proxytest"
-	"srsx/test/waittest"
+	"srsx/test/kit/proxytest"
+	"srsx/test/kit/waittest"
 )
 
 // slowRPC delays each call by more than the default timeouts allow.

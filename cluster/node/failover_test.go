@@ -12,7 +12,7 @@ import (
 	"srsx/cluster/clustertest"
 	"srsx/cluster/node"
 	"srsx/fsm"
-	"srsx/test/waittest"
+	"srsx/test/kit/waittest"
 )
 
 // Long timeouts show that a result does not depend on a timeout.

@@ -12,7 +12,7 @@ import (
 
 	"srsx/cluster/clustertest"
 	"srsx/cluster/node"
-	"srsx/test/waittest"
+	"srsx/test/kit/waittest"
 )
 
 // startLarge returns three running voters, and 20 replicas that never run.

@@ -3,7 +3,7 @@ package node_test
 import (
 	"testing"
 
-	"srsx/test/proxytest"
+	"srsx/test/kit/proxytest"
 )
 
 func TestMain(m *testing.M) { proxytest.VerifyMain(m) }

@@ -11,7 +11,7 @@ import (
 
 	"srsx/cluster/clustertest"
 	"srsx/cluster/node"
-	"srsx/test/waittest"
+	"srsx/test/kit/waittest"
 )
 
 func serverOf(p *clustertest.Peer, id string) (node.Server, bool) {

@@ -11,7 +11,7 @@ import (
 	"srsx/cluster/clustertest"
 	"srsx/cluster/node"
 	"srsx/fsm"
-	"srsx/test/waittest"
+	"srsx/test/kit/waittest"
 )
 
 const origin = fsm.OriginID("origin-1")

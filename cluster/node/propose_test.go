@@ -18,7 +18,7 @@ import (
 	"srsx/cluster/clustertest"
 	"srsx/cluster/node"
 	"srsx/fsm"
-	"srsx/test/waittest"
+	"srsx/test/kit/waittest"
 )
 
 // countingObserver counts placements and checks the order of entries.

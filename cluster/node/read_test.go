@@ -13,7 +13,7 @@ import (
 
 	"srsx/cluster/clustertest"
 	"srsx/cluster/node"
-	"srsx/test/waittest"
+	"srsx/test/kit/waittest"
 )
 
 func TestBarrierShowsEarlierCommits(t *testing.T) {

@@ -16,7 +16,7 @@ import (
 
 	"srsx/cluster/clustertest"
 	"srsx/cluster/node"
-	"srsx/test/waittest"
+	"srsx/test/kit/waittest"
 )
 
 func TestAllRestartAndNothingIsLost(t *testing.T) {

@@ -17,7 +17,7 @@ import (
 	"srsx/cluster/clustertest"
 	"srsx/cluster/node"
 	"srsx/fsm"
-	"srsx/test/waittest"
+	"srsx/test/kit/waittest"
 )
 
 func TestBackupIsRestoredEverywhere(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"srsx/cluster/clustertest"
-	"srsx/test/waittest"
+	"srsx/test/kit/waittest"
 )
 
 // A returning follower must not wait for raft's backoff.

@@ -18,7 +18,7 @@ import (
 
 	"srsx/cluster/clustertest"
 	"srsx/cluster/node"
-	"srsx/test/waittest"
+	"srsx/test/kit/waittest"
 )
 
 const (

@@ -3,7 +3,7 @@ package peer
 import (
 	"testing"
 
-	"srsx/test/waittest"
+	"srsx/test/kit/waittest"
 )
 
 func TestPeersAnswerEachOther(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/waittest"
+	"srsx/test/kit/waittest"
 )
 
 // copyDir copies the data directory of a stopped peer.

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"srsx/test/waittest"
+	"srsx/test/kit/waittest"
 )
 
 func TestOutageIsLoggedOnceWithItsEnd(t *testing.T) {

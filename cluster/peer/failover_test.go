@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"srsx/test/proxytest"
-	"srsx/test/waittest"
+	"srsx/test/kit/proxytest"
+	"srsx/test/kit/waittest"
 )
 
 // The liveness link detects the exit. Raft's timeouts alone would take seconds here.

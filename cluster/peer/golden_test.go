@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"srsx/fsm"
-	"srsx/test/waittest"
+	"srsx/test/kit/waittest"
 )
 
 var update = flag.Bool("update", false, "keep what this version writes as test data")

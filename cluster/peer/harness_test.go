@@ -14,8 +14,8 @@ import (
 
 	"srsx/cluster/node"
 	"srsx/fsm"
-	"srsx/test/proxytest"
-	"srsx/test/waittest"
+	"srsx/test/kit/proxytest"
+	"srsx/test/kit/waittest"
 )
 
 // TestMain checks for leaked goroutines. memberlist's probes outlive Shutdown by seconds, and Raft

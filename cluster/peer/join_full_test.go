@@ -5,7 +5,7 @@ package peer
 import (
 	"testing"
 
-	"srsx/test/waittest"
+	"srsx/test/kit/waittest"
 )
 
 // An old release holds the version back. After all members upgrade, it can no longer join.

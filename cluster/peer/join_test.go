@@ -9,8 +9,8 @@ import (
 
 	"srsx/cluster/transport/keyring"
 	"srsx/fsm"
-	"srsx/test/proxytest"
-	"srsx/test/waittest"
+	"srsx/test/kit/proxytest"
+	"srsx/test/kit/waittest"
 )
 
 func TestJoinThatFailsFoundsNothing(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 
 	"srsx/cluster/transport/keyring"
 	"srsx/cluster/transport/port"
-	"srsx/test/proxytest"
-	"srsx/test/waittest"
+	"srsx/test/kit/proxytest"
+	"srsx/test/kit/waittest"
 )
 
 func TestClusterPortNeedsTheKeyOnceEncryptionIsOn(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 
 	"srsx/cluster/membership/quorum"
 	"srsx/cluster/node"
-	"srsx/test/waittest"
+	"srsx/test/kit/waittest"
 )
 
 func requireNeeded(t *testing.T, what string, err error) {

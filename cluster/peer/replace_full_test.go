@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"srsx/test/waittest"
+	"srsx/test/kit/waittest"
 )
 
 // Two empty peers have met the last member before it is lost too.

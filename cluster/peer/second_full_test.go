@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"srsx/test/waittest"
+	"srsx/test/kit/waittest"
 )
 
 func TestFounderThatLearnsOfAnOlderClusterStaysClosed(t *testing.T) {

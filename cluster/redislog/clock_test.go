@@ -12,8 +12,8 @@ import (
 
 	"srsx/cluster/redislog"
 	"srsx/fsm"
-	"srsx/test/redistest"
-	"srsx/test/waittest"
+	"srsx/test/kit/redistest"
+	"srsx/test/kit/waittest"
 )
 
 // Redis holds what was written while its clock was an hour ahead: an entry, and the leases of two dead processes.

@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"srsx/cluster/redislog"
-	"srsx/test/redistest"
-	"srsx/test/waittest"
+	"srsx/test/kit/redistest"
+	"srsx/test/kit/waittest"
 )
 
 func TestDocumentedCommandsAreEnough(t *testing.T) {

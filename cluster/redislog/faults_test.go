@@ -14,9 +14,9 @@ import (
 	"srsx/fsm"
 	"srsx/lb"
 	"srsx/lb/lbtest"
-	"srsx/test/proxytest"
-	"srsx/test/redistest"
-	"srsx/test/waittest"
+	"srsx/test/kit/proxytest"
+	"srsx/test/kit/redistest"
+	"srsx/test/kit/waittest"
 )
 
 func want(name string) lb.Want {

@@ -21,9 +21,9 @@ import (
 	"srsx/cluster/redislog"
 	"srsx/fsm"
 	"srsx/lb"
-	"srsx/test/peertest"
-	"srsx/test/redistest"
-	"srsx/test/waittest"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/redistest"
+	"srsx/test/kit/waittest"
 )
 
 func TestPeersRaceAndAgree(t *testing.T) {

@@ -18,9 +18,9 @@ import (
 	"srsx/lb/lbtest"
 	"srsx/lb/replicated"
 	"srsx/proxy/origin/health"
-	"srsx/test/proxytest"
-	"srsx/test/redistest"
-	"srsx/test/waittest"
+	"srsx/test/kit/proxytest"
+	"srsx/test/kit/redistest"
+	"srsx/test/kit/waittest"
 )
 
 func TestMain(m *testing.M) {

@@ -16,7 +16,7 @@ import (
 
 	"srsx/fsm"
 	"srsx/lb"
-	"srsx/test/redistest"
+	"srsx/test/kit/redistest"
 )
 
 // restoreOwn saves a backup and restores it.

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"srsx/cluster/redislog"
-	"srsx/test/redistest"
-	"srsx/test/waittest"
+	"srsx/test/kit/redistest"
+	"srsx/test/kit/waittest"
 )
 
 // A peer reads the members with each heartbeat. Its clock alone causes at most one a second, on any machine.

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	"srsx/test/peertest"
-	"srsx/test/redistest"
-	"srsx/test/waittest"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/redistest"
+	"srsx/test/kit/waittest"
 )
 
 func do(t *testing.T, s *redistest.Server, command string) {

@@ -15,7 +15,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
-	"srsx/test/waittest"
+	"srsx/test/kit/waittest"
 )
 
 // hashFSM counts and hashes the commands that it applies.

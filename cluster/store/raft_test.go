@@ -12,7 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"srsx/cluster/internal/disktest"
-	"srsx/test/waittest"
+	"srsx/test/kit/waittest"
 )
 
 func TestPeerRestartedAloneRecoversItsState(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"unicode/utf16"
 
 	"srsx/cmd/srsx/command"
-	"srsx/test/agenttest"
+	"srsx/test/kit/agenttest"
 )
 
 // drawnLogin matches the password that adopt draws for MediaMTX's API, and its hash.

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"srsx/cmd/srsx/command"
-	"srsx/test/agenttest"
+	"srsx/test/kit/agenttest"
 )
 
 // requireCheck runs -check. An empty want means that the configuration is valid.

@@ -11,8 +11,8 @@ import (
 	"testing"
 
 	"srsx/cmd/srsx/command"
-	"srsx/test/agenttest"
-	"srsx/test/origintest"
+	"srsx/test/kit/agenttest"
+	"srsx/test/kit/origintest"
 )
 
 func runCompletion(args ...string) (code int, stdout, stderr string) {

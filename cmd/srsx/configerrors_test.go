@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"srsx/cmd/srsx/command"
-	"srsx/test/agenttest"
+	"srsx/test/kit/agenttest"
 )
 
 func TestFlagErrorsNameFlagAndAllowedValues(t *testing.T) {

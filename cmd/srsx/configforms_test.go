@@ -14,7 +14,7 @@ import (
 	"srsx/cluster/redislog"
 	"srsx/cmd/srsx/command"
 	"srsx/cmd/srsx/config"
-	"srsx/test/agenttest"
+	"srsx/test/kit/agenttest"
 )
 
 // asWindows returns text as Windows PowerShell saves it.

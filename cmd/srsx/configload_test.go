@@ -11,7 +11,7 @@ import (
 	"srsx/cmd/srsx/command"
 	"srsx/cmd/srsx/config"
 	"srsx/lb"
-	"srsx/test/agenttest"
+	"srsx/test/kit/agenttest"
 )
 
 // contract is every setting that users may rely on: flag, environment, default.

@@ -13,7 +13,7 @@ import (
 	"github.com/goccy/go-yaml"
 
 	"srsx/cmd/srsx/command"
-	"srsx/test/agenttest"
+	"srsx/test/kit/agenttest"
 )
 
 const deploy = docs + "/deploy/"

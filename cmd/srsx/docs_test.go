@@ -13,7 +13,7 @@ import (
 
 	"srsx/cmd/srsx/command"
 	"srsx/cmd/srsx/config"
-	"srsx/test/agenttest"
+	"srsx/test/kit/agenttest"
 )
 
 var update = flag.Bool("update", false, "write the generated parts of the documentation")

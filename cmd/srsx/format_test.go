@@ -20,7 +20,7 @@ import (
 
 	"srsx/cmd/srsx/command"
 	"srsx/fsm"
-	"srsx/test/redistest"
+	"srsx/test/kit/redistest"
 )
 
 // eachCommand visits the commands that have no subcommands, in the order of the help.

@@ -11,7 +11,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"srsx/cmd/srsx/command"
-	"srsx/test/agenttest"
+	"srsx/test/kit/agenttest"
 )
 
 func commandTree() *cli.Command {

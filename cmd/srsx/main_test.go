@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"srsx/cmd/srsx/command"
-	"srsx/test/agenttest"
-	"srsx/test/proxytest"
+	"srsx/test/kit/agenttest"
+	"srsx/test/kit/proxytest"
 )
 
 // asCommand is set where this test binary stands in for srsx itself.

@@ -7,7 +7,7 @@ import (
 
 	"srsx/cmd/srsx/command"
 	"srsx/proxy/admin"
-	"srsx/test/agenttest"
+	"srsx/test/kit/agenttest"
 )
 
 const (

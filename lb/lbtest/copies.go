@@ -11,7 +11,7 @@ import (
 
 	"srsx/fsm"
 	"srsx/lb"
-	"srsx/test/waittest"
+	"srsx/test/kit/waittest"
 )
 
 func publish(t *testing.T, b subject, name string) lb.Lease {

@@ -14,7 +14,7 @@ import (
 
 	"srsx/lb"
 	"srsx/lb/liveness"
-	"srsx/test/waittest"
+	"srsx/test/kit/waittest"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"srsx/lb"
-	"srsx/test/waittest"
+	"srsx/test/kit/waittest"
 )
 
 // meter reports publishers with their audiences.

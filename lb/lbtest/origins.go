@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"srsx/lb"
-	"srsx/test/waittest"
+	"srsx/test/kit/waittest"
 )
 
 func downOriginsStreamIsReplaced(t *testing.T, b subject) {

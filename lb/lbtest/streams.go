@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"srsx/lb"
-	"srsx/test/waittest"
+	"srsx/test/kit/waittest"
 )
 
 func inheritedSessionHolds(t *testing.T, b subject) {

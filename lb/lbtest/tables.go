@@ -8,7 +8,7 @@ import (
 	"srsx/fsm"
 	"srsx/lb"
 	"srsx/lb/shared"
-	"srsx/test/waittest"
+	"srsx/test/kit/waittest"
 )
 
 func itemsAreComparedAndSet(t *testing.T, balancer subject) {

@@ -11,7 +11,7 @@ import (
 	"srsx/lb/lbtest"
 	"srsx/lb/liveness"
 	"srsx/lb/local"
-	"srsx/test/proxytest"
+	"srsx/test/kit/proxytest"
 )
 
 func TestMain(m *testing.M) { proxytest.VerifyMain(m) }

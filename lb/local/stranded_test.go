@@ -9,7 +9,7 @@ import (
 
 	"srsx/lb"
 	"srsx/lb/local"
-	"srsx/test/routertest"
+	"srsx/test/kit/routertest"
 )
 
 // The viewers that have failed over are at another peer, so this one still counts the publisher at the old origin.

@@ -16,8 +16,8 @@ import (
 	"srsx/lb/lbtest"
 	"srsx/lb/liveness"
 	"srsx/lb/replicated"
-	"srsx/test/proxytest"
-	"srsx/test/waittest"
+	"srsx/test/kit/proxytest"
+	"srsx/test/kit/waittest"
 )
 
 func TestMain(m *testing.M) { proxytest.VerifyMain(m) }

@@ -18,7 +18,7 @@ import (
 	"srsx/lb/lbtest"
 	"srsx/lb/liveness"
 	"srsx/lb/replicated"
-	"srsx/test/waittest"
+	"srsx/test/kit/waittest"
 )
 
 // raftPeers are balancers on a real Raft cluster.

@@ -14,7 +14,7 @@ import (
 	"srsx/lb"
 	"srsx/lb/group"
 	"srsx/lb/replicated"
-	"srsx/test/waittest"
+	"srsx/test/kit/waittest"
 )
 
 // log is a fake cluster. Peer 0 leads, and every connected peer applies an entry before Propose

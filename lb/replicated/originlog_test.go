@@ -12,7 +12,7 @@ import (
 
 	"srsx/lb"
 	"srsx/lb/replicated"
-	"srsx/test/proxytest"
+	"srsx/test/kit/proxytest"
 )
 
 func TestEveryPeerLogsAnOriginsDeathOnce(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"srsx/fsm"
 	"srsx/lb"
 	"srsx/lb/replicated"
-	"srsx/test/waittest"
+	"srsx/test/kit/waittest"
 )
 
 func TestPublicationEndsWithItsPeer(t *testing.T) {

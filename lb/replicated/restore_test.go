@@ -9,7 +9,7 @@ import (
 
 	"srsx/fsm"
 	"srsx/lb"
-	"srsx/test/waittest"
+	"srsx/test/kit/waittest"
 )
 
 // Sessions stay on their origins, so the placements must follow them.

@@ -22,7 +22,7 @@ import (
 	"srsx/proxy/origin/health"
 	"srsx/proxy/origin/registration"
 	"srsx/proxy/session/routing"
-	"srsx/test/proxytest"
+	"srsx/test/kit/proxytest"
 )
 
 func TestMain(m *testing.M) { proxytest.VerifyMain(m) }

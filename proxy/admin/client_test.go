@@ -16,8 +16,8 @@ import (
 	"testing"
 
 	"srsx/proxy/admin"
-	"srsx/test/proxytest"
-	"srsx/test/waittest"
+	"srsx/test/kit/proxytest"
+	"srsx/test/kit/waittest"
 )
 
 // Across a hot restart the client gets each event once, including those between its connections.

@@ -13,7 +13,7 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/admin"
 	"srsx/proxy/session/routing"
-	"srsx/test/routertest"
+	"srsx/test/kit/routertest"
 )
 
 // startForDrains returns an API with the origin a, and a function that opens sessions.

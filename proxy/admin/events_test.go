@@ -18,7 +18,7 @@ import (
 	"srsx/lb"
 	"srsx/lb/group"
 	"srsx/proxy/admin"
-	"srsx/test/waittest"
+	"srsx/test/kit/waittest"
 )
 
 func TestEventsReachTheClientLive(t *testing.T) {

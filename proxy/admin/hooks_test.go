@@ -11,8 +11,8 @@ import (
 	"srsx/lb"
 	"srsx/proxy/admin"
 	"srsx/proxy/inet"
-	"srsx/test/proxytest"
-	"srsx/test/waittest"
+	"srsx/test/kit/proxytest"
+	"srsx/test/kit/waittest"
 )
 
 // follower polls no origin, so that only hooks find streams.

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"srsx/proxy/admin"
-	"srsx/test/proxytest"
+	"srsx/test/kit/proxytest"
 )
 
 func TestUnknownKeysAreNamedAndNotRefused(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 	"srsx/proxy/origin/mediamtx"
 	"srsx/proxy/origin/srs"
 	"srsx/proxy/session/routing"
-	"srsx/test/waittest"
+	"srsx/test/kit/waittest"
 )
 
 const camPath = "/api/v1/placements/__defaultVhost__/live/cam"

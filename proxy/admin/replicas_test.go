@@ -12,7 +12,7 @@ import (
 	"srsx/proxy/admin/doctor"
 	"srsx/proxy/origin/health"
 	"srsx/proxy/session/routing"
-	"srsx/test/waittest"
+	"srsx/test/kit/waittest"
 )
 
 func (a api) put(t *testing.T, o lb.Origin) {

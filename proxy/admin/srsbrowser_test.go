@@ -11,7 +11,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy/admin"
-	"srsx/test/routertest"
+	"srsx/test/kit/routertest"
 )
 
 func basic(credentials string) string {

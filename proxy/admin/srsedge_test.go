@@ -13,7 +13,7 @@ import (
 	"srsx/proxy/admin"
 	"srsx/proxy/session/access"
 	"srsx/proxy/session/routing"
-	"srsx/test/routertest"
+	"srsx/test/kit/routertest"
 )
 
 // edgeAPI serves SRS's API at a peer with three viewers and their pull. It returns a viewer's id.

@@ -10,8 +10,8 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy/admin"
-	"srsx/test/proxytest"
-	"srsx/test/routertest"
+	"srsx/test/kit/proxytest"
+	"srsx/test/kit/routertest"
 )
 
 // apiBefore serves SRS's API for one origin, which gives every request the same answer.

@@ -19,7 +19,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy/channel"
 	"srsx/proxy/media/splice"
-	"srsx/test/proxytest"
+	"srsx/test/kit/proxytest"
 )
 
 // The tests run on a fake clock, in a studio that imitates encoders and servers.

@@ -6,8 +6,8 @@ import (
 
 	"srsx/proxy/edge"
 	"srsx/proxy/meter"
-	"srsx/test/proxytest"
-	"srsx/test/waittest"
+	"srsx/test/kit/proxytest"
+	"srsx/test/kit/waittest"
 )
 
 func TestBacklogOfAViewerIsMeasured(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"srsx/proxy/edge"
-	"srsx/test/proxytest"
+	"srsx/test/kit/proxytest"
 )
 
 // trackHeader is the codec header of one HEVC track of enhanced RTMP.

@@ -11,7 +11,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/media/splice"
-	"srsx/test/mediatest"
+	"srsx/test/kit/mediatest"
 )
 
 var moveToB = proxy.Targets{{Role: proxy.Leaving}, {Origin: lb.Origin{ID: "b"}, Role: proxy.Joining}}

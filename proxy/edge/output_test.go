@@ -17,8 +17,8 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/edge"
 	"srsx/proxy/transport/listen"
-	"srsx/test/proxytest"
-	"srsx/test/tlstest"
+	"srsx/test/kit/proxytest"
+	"srsx/test/kit/tlstest"
 )
 
 func TestMain(m *testing.M) { proxytest.VerifyMain(m) }

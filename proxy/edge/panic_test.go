@@ -12,9 +12,9 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/edge"
 	"srsx/proxy/panics"
-	"srsx/test/proxytest"
-	"srsx/test/routertest"
-	"srsx/test/waittest"
+	"srsx/test/kit/proxytest"
+	"srsx/test/kit/routertest"
+	"srsx/test/kit/waittest"
 )
 
 // panickingFormat panics at one frame.

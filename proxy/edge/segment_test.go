@@ -3,7 +3,7 @@ package edge
 import (
 	"testing"
 
-	"srsx/test/proxytest"
+	"srsx/test/kit/proxytest"
 )
 
 // numbered is a format that a player chooses, like RTMP with its message stream ID.

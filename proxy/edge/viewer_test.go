@@ -11,7 +11,7 @@ import (
 
 	"srsx/proxy/edge"
 	"srsx/proxy/transport/listen"
-	"srsx/test/proxytest"
+	"srsx/test/kit/proxytest"
 )
 
 func message(kind uint8, at uint32, head ...byte) edge.Message {

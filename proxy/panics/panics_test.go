@@ -14,7 +14,7 @@ import (
 
 	"srsx/lb/local"
 	"srsx/proxy/panics"
-	"srsx/test/proxytest"
+	"srsx/test/kit/proxytest"
 )
 
 //go:noinline

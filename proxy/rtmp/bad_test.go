@@ -16,10 +16,10 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/rtmp"
 	"srsx/proxy/transport/rtmpwire"
-	"srsx/test/mediatest"
-	"srsx/test/origintest"
-	"srsx/test/proxytest"
-	"srsx/test/waittest"
+	"srsx/test/kit/mediatest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/proxytest"
+	"srsx/test/kit/waittest"
 )
 
 // shortSetupTimeouts shortens the timeouts of the command phase.

@@ -13,9 +13,9 @@ import (
 
 	"srsx/proxy/rtmp"
 	"srsx/proxy/transport/rtmpwire"
-	"srsx/test/mediatest"
-	"srsx/test/origintest"
-	"srsx/test/routertest"
+	"srsx/test/kit/mediatest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/routertest"
 )
 
 func TestOnlyEnhancedClientsGetTheListOfCodecs(t *testing.T) {

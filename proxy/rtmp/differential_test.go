@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"srsx/proxy/transport/hop"
-	"srsx/test/mediatest"
+	"srsx/test/kit/mediatest"
 )
 
 // The origin must receive the same messages with and without a peer in between.

@@ -16,9 +16,9 @@ import (
 	"srsx/proxy/edge"
 	"srsx/proxy/rtmp"
 	"srsx/proxy/transport/rtmpwire"
-	"srsx/test/mediatest"
-	"srsx/test/origintest"
-	"srsx/test/routertest"
+	"srsx/test/kit/mediatest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/routertest"
 )
 
 // asEdge makes a peer serve its players from pulls.

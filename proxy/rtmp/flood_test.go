@@ -9,11 +9,11 @@ import (
 
 	"srsx/proxy/rtmp"
 	"srsx/proxy/transport/rtmpwire"
-	"srsx/test/mediatest"
-	"srsx/test/origintest"
-	"srsx/test/proxytest"
-	"srsx/test/routertest"
-	"srsx/test/waittest"
+	"srsx/test/kit/mediatest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/proxytest"
+	"srsx/test/kit/routertest"
+	"srsx/test/kit/waittest"
 )
 
 // Each flood is disconnected with one log line.

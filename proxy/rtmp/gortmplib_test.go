@@ -14,7 +14,7 @@ import (
 	"github.com/bluenviron/gortmplib/pkg/amf0"
 	"github.com/bluenviron/gortmplib/pkg/message"
 
-	"srsx/test/routertest"
+	"srsx/test/kit/routertest"
 )
 
 // someMedia returns messages that gortmplib can both write and read.

@@ -14,7 +14,7 @@ import (
 	"srsx/proxy/media/splice"
 	"srsx/proxy/rtmp"
 	"srsx/proxy/transport/rtmpwire"
-	"srsx/test/waittest"
+	"srsx/test/kit/waittest"
 )
 
 // The write is larger than any backlog that a session allows. The pipe is silent for longer than an encoder may be.

@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"srsx/proxy/transport/rtmpwire"
-	"srsx/test/origintest"
+	"srsx/test/kit/origintest"
 )
 
 // startGate starts a server that refuses each connect with the description that verdict gives for its app.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"srsx/test/origintest"
+	"srsx/test/kit/origintest"
 )
 
 func redirectStatus(target string) *origintest.Status {

@@ -8,9 +8,9 @@ import (
 
 	"srsx/proxy/rtmp"
 	"srsx/proxy/transport/rtmpwire"
-	"srsx/test/mediatest"
-	"srsx/test/origintest"
-	"srsx/test/waittest"
+	"srsx/test/kit/mediatest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/waittest"
 )
 
 func TestPartialMessageDoesNotDelayCompleteOnes(t *testing.T) {

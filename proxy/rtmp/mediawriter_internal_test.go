@@ -8,7 +8,7 @@ import (
 
 	"srsx/proxy/media/splice"
 	"srsx/proxy/transport/rtmpwire"
-	"srsx/test/mediatest"
+	"srsx/test/kit/mediatest"
 )
 
 func TestRemoteTimeStartsAtZeroAndNeedsNoExtendedField(t *testing.T) {

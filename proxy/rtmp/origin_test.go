@@ -19,10 +19,10 @@ import (
 	"srsx/proxy/rtmp"
 	"srsx/proxy/transport/hop"
 	"srsx/proxy/transport/rtmpwire"
-	"srsx/test/mediatest"
-	"srsx/test/origintest"
-	"srsx/test/routertest"
-	"srsx/test/waittest"
+	"srsx/test/kit/mediatest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/routertest"
+	"srsx/test/kit/waittest"
 )
 
 func TestOriginsRefusalReachesTheClient(t *testing.T) {

@@ -6,9 +6,9 @@ import (
 
 	"srsx/proxy/rtmp"
 	"srsx/proxy/transport/rtmpwire"
-	"srsx/test/origintest"
-	"srsx/test/proxytest"
-	"srsx/test/routertest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/proxytest"
+	"srsx/test/kit/routertest"
 )
 
 // startFaulty runs a peer with a neighbour's stream. requireNeighbour plays that stream.

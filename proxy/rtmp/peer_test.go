@@ -14,11 +14,11 @@ import (
 	"srsx/proxy/session/routing"
 	"srsx/proxy/transport/listen"
 	"srsx/proxy/transport/rtmpwire"
-	"srsx/test/mediatest"
-	"srsx/test/origintest"
-	"srsx/test/proxytest"
-	"srsx/test/routertest"
-	"srsx/test/waittest"
+	"srsx/test/kit/mediatest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/proxytest"
+	"srsx/test/kit/routertest"
+	"srsx/test/kit/waittest"
 )
 
 func TestMain(m *testing.M) { proxytest.VerifyMain(m) }

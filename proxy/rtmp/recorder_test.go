@@ -12,8 +12,8 @@ import (
 	"github.com/bluenviron/gortmplib/pkg/handshake"
 
 	"srsx/lb"
-	"srsx/test/mediatest"
-	"srsx/test/routertest"
+	"srsx/test/kit/mediatest"
+	"srsx/test/kit/routertest"
 )
 
 // recorder is an origin that records its input. It shares no code with the product, so a common bug

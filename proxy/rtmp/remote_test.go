@@ -12,11 +12,11 @@ import (
 	"srsx/proxy/media/splice"
 	"srsx/proxy/rtmp"
 	"srsx/proxy/transport/listen"
-	"srsx/test/mediatest"
-	"srsx/test/origintest"
-	"srsx/test/routertest"
-	"srsx/test/tlstest"
-	"srsx/test/waittest"
+	"srsx/test/kit/mediatest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/routertest"
+	"srsx/test/kit/tlstest"
+	"srsx/test/kit/waittest"
 )
 
 // remoteAt dials the addresses that stand for some hosts, and no other.

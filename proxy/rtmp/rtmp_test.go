@@ -12,9 +12,9 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/transport/hop"
 	"srsx/proxy/transport/rtmpwire"
-	"srsx/test/mediatest"
-	"srsx/test/origintest"
-	"srsx/test/waittest"
+	"srsx/test/kit/mediatest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/waittest"
 )
 
 func TestFramesArriveInOrderAndUnchanged(t *testing.T) {

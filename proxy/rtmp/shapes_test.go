@@ -7,7 +7,7 @@ import (
 	"github.com/bluenviron/gortmplib/pkg/amf0"
 
 	"srsx/proxy/transport/rtmpwire"
-	"srsx/test/mediatest"
+	"srsx/test/kit/mediatest"
 )
 
 // session writes what one client or origin sends, in its own chunks.

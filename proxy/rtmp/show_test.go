@@ -16,11 +16,11 @@ import (
 	"srsx/proxy/transport/listen"
 	"srsx/proxy/transport/rtmpwire"
 	"srsx/proxy/transport/tlsconn"
-	"srsx/test/certtest"
-	"srsx/test/mediatest"
-	"srsx/test/origintest"
-	"srsx/test/routertest"
-	"srsx/test/waittest"
+	"srsx/test/kit/mediatest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/routertest"
+	"srsx/test/kit/tlstest"
+	"srsx/test/kit/waittest"
 )
 
 // show is the stream "s" through a peer with two origins. The test sends each frame itself.
@@ -61,7 +61,7 @@ func newShow(t *testing.T, v variant, config routing.Config) *show {
 	s.peer = &peer{Fixture: routertest.New(t, config, origins...)}
 	port := listen.Config{Name: "rtmp"}
 	if v.tls {
-		ca := certtest.NewCA(t)
+		ca := tlstest.NewCA(t)
 		file := filepath.Join(t.TempDir(), "h.pem")
 		ca.Issue(t, file, "h")
 		pair, err := tls.LoadX509KeyPair(file, file)

@@ -14,8 +14,8 @@ import (
 	"srsx/proxy/edge"
 	"srsx/proxy/rtmp"
 	"srsx/proxy/transport/rtmpwire"
-	"srsx/test/mediatest"
-	"srsx/test/origintest"
+	"srsx/test/kit/mediatest"
+	"srsx/test/kit/origintest"
 )
 
 func TestPullSplitsAggregates(t *testing.T) {

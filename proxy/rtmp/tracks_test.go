@@ -7,8 +7,8 @@ import (
 	"srsx/proxy/media/splice"
 	"srsx/proxy/rtmp"
 	"srsx/proxy/transport/rtmpwire"
-	"srsx/test/mediatest"
-	"srsx/test/origintest"
+	"srsx/test/kit/mediatest"
+	"srsx/test/kit/origintest"
 )
 
 const (

@@ -13,8 +13,8 @@ import (
 	"srsx/proxy/session/routing"
 	"srsx/proxy/srt"
 	"srsx/proxy/srt/wire"
-	"srsx/test/mediatest"
-	"srsx/test/srttest"
+	"srsx/test/kit/mediatest"
+	"srsx/test/kit/srttest"
 )
 
 type sameDialect kind.Dialect

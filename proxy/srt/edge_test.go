@@ -8,9 +8,9 @@ import (
 	"srsx/proxy/session/routing"
 	"srsx/proxy/srt"
 	"srsx/proxy/srt/wire"
-	"srsx/test/proxytest"
-	"srsx/test/srttest"
-	"srsx/test/waittest"
+	"srsx/test/kit/proxytest"
+	"srsx/test/kit/srttest"
+	"srsx/test/kit/waittest"
 )
 
 func playAtEdge(t *testing.T, o *testOrigin, id string) *fixture {

@@ -23,9 +23,9 @@ import (
 	"srsx/proxy/srt"
 	"srsx/proxy/srt/wire"
 	"srsx/proxy/transport/datagram"
-	"srsx/test/proxytest"
-	"srsx/test/routertest"
-	"srsx/test/srttest"
+	"srsx/test/kit/proxytest"
+	"srsx/test/kit/routertest"
+	"srsx/test/kit/srttest"
 )
 
 func TestMain(m *testing.M) { proxytest.VerifyMain(m, srttest.LeftBehind()) }

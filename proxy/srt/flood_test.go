@@ -12,8 +12,8 @@ import (
 	"srsx/proxy/session/routing"
 	"srsx/proxy/srt"
 	"srsx/proxy/srt/wire"
-	"srsx/test/proxytest"
-	"srsx/test/waittest"
+	"srsx/test/kit/proxytest"
+	"srsx/test/kit/waittest"
 )
 
 func TestHandshakeFloodLeavesNoState(t *testing.T) { handshakeFloodLeavesNoState(t, 20) }

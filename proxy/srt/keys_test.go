@@ -14,9 +14,9 @@ import (
 	"srsx/proxy/session/routing"
 	"srsx/proxy/srt"
 	"srsx/proxy/srt/wire"
-	"srsx/test/proxytest"
-	"srsx/test/srttest"
-	"srsx/test/waittest"
+	"srsx/test/kit/proxytest"
+	"srsx/test/kit/srttest"
+	"srsx/test/kit/waittest"
 )
 
 // Ciphers of key material.

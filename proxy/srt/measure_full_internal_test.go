@@ -17,7 +17,7 @@ import (
 	"srsx/proxy/meter"
 	"srsx/proxy/session/quality"
 	"srsx/proxy/session/sessions"
-	"srsx/test/clips"
+	"srsx/test/kit/clips"
 )
 
 func TestPublishersMediaIsReadUnlessEncrypted(t *testing.T) {

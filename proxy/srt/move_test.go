@@ -12,10 +12,10 @@ import (
 	"srsx/proxy/session/routing"
 	"srsx/proxy/srt"
 	"srsx/proxy/srt/wire"
-	"srsx/test/mediatest"
-	"srsx/test/proxytest"
-	"srsx/test/srttest"
-	"srsx/test/waittest"
+	"srsx/test/kit/mediatest"
+	"srsx/test/kit/proxytest"
+	"srsx/test/kit/srttest"
+	"srsx/test/kit/waittest"
 )
 
 var cam = lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "cam"}

@@ -5,8 +5,8 @@ import (
 
 	"srsx/proxy/session/routing"
 	"srsx/proxy/srt"
-	"srsx/test/proxytest"
-	"srsx/test/routertest"
+	"srsx/test/kit/proxytest"
+	"srsx/test/kit/routertest"
 )
 
 func TestPanicEndsOneFlow(t *testing.T) {

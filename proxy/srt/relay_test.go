@@ -15,8 +15,8 @@ import (
 	"srsx/proxy/session/routing"
 	"srsx/proxy/srt"
 	"srsx/proxy/srt/wire"
-	"srsx/test/proxytest"
-	"srsx/test/waittest"
+	"srsx/test/kit/proxytest"
+	"srsx/test/kit/waittest"
 )
 
 func TestPacketsPassByteForByte(t *testing.T) {

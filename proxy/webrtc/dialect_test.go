@@ -13,7 +13,7 @@ import (
 	"srsx/proxy/origin/mediamtx"
 	"srsx/proxy/origin/srs"
 	"srsx/proxy/webrtc"
-	"srsx/test/waittest"
+	"srsx/test/kit/waittest"
 )
 
 // speaking is a fleet whose origins have one dialect.

@@ -20,10 +20,10 @@ import (
 	"srsx/proxy/session/sessions"
 	"srsx/proxy/transport/datagram"
 	"srsx/proxy/webrtc"
-	"srsx/test/proxytest"
-	"srsx/test/routertest"
-	"srsx/test/rtctest"
-	"srsx/test/waittest"
+	"srsx/test/kit/proxytest"
+	"srsx/test/kit/routertest"
+	"srsx/test/kit/rtctest"
+	"srsx/test/kit/waittest"
 )
 
 // edgePeer is a peer whose players share one session at the origin.

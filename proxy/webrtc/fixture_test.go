@@ -15,8 +15,8 @@ import (
 	"srsx/proxy/inet"
 	"srsx/proxy/session/routing"
 	"srsx/proxy/webrtc"
-	"srsx/test/proxytest"
-	"srsx/test/routertest"
+	"srsx/test/kit/proxytest"
+	"srsx/test/kit/routertest"
 )
 
 func TestMain(m *testing.M) { proxytest.VerifyMain(m) }

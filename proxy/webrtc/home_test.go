@@ -11,7 +11,7 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/session/sessions"
 	"srsx/proxy/webrtc"
-	"srsx/test/waittest"
+	"srsx/test/kit/waittest"
 )
 
 // edgeGroup is edges that can ask each other. The first has a viewer.

@@ -5,9 +5,9 @@ import (
 	"testing"
 
 	"srsx/proxy/webrtc"
-	"srsx/test/proxytest"
-	"srsx/test/routertest"
-	"srsx/test/rtctest"
+	"srsx/test/kit/proxytest"
+	"srsx/test/kit/routertest"
+	"srsx/test/kit/rtctest"
 )
 
 func TestPanicEndsOnePullAndItsViewer(t *testing.T) {

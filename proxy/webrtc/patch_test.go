@@ -9,8 +9,8 @@ import (
 
 	"srsx/lb/group"
 	"srsx/proxy/webrtc"
-	"srsx/test/rtctest"
-	"srsx/test/waittest"
+	"srsx/test/kit/rtctest"
+	"srsx/test/kit/waittest"
 )
 
 const candidate = "m=audio 9 UDP/TLS/RTP/SAVPF 0\r\na=mid:0\r\na=candidate:1 1 udp 1 127.0.0.1 9 typ host\r\n"

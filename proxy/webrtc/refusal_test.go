@@ -13,8 +13,8 @@ import (
 
 	"srsx/proxy/transport/hop"
 	"srsx/proxy/webrtc"
-	"srsx/test/proxytest"
-	"srsx/test/waittest"
+	"srsx/test/kit/proxytest"
+	"srsx/test/kit/waittest"
 )
 
 func TestBadRequestsGetOneClearError(t *testing.T) {

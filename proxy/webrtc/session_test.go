@@ -12,8 +12,8 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/transport/hop"
 	"srsx/proxy/webrtc"
-	"srsx/test/routertest"
-	"srsx/test/waittest"
+	"srsx/test/kit/routertest"
+	"srsx/test/kit/waittest"
 )
 
 const whip = "/rtc/v1/whip/?app=live&stream=cam&token=x%2By"

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"srsx/test/loadtest"
-	"srsx/test/peertest"
+	"srsx/test/kit/loadtest"
+	"srsx/test/kit/peertest"
 )
 
 var (

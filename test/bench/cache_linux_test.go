@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 	"testing"
 
-	"srsx/test/loadtest"
-	"srsx/test/peertest"
+	"srsx/test/kit/loadtest"
+	"srsx/test/kit/peertest"
 )
 
 func cachedRow(name string, viewers int, forSegments bool, figures ...tcpFigure) tcpRow {

@@ -11,11 +11,11 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/cameratest"
-	"srsx/test/clips"
-	"srsx/test/mediatest"
-	"srsx/test/peertest"
-	"srsx/test/waittest"
+	"srsx/test/kit/cameratest"
+	"srsx/test/kit/clips"
+	"srsx/test/kit/mediatest"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/waittest"
 )
 
 const (

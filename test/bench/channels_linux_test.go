@@ -15,11 +15,11 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/clips"
-	"srsx/test/mediatest"
-	"srsx/test/peertest"
-	"srsx/test/realorigin"
-	"srsx/test/waittest"
+	"srsx/test/kit/clips"
+	"srsx/test/kit/mediatest"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/realorigin"
+	"srsx/test/kit/waittest"
 )
 
 const (

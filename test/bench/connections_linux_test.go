@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/loadtest"
+	"srsx/test/kit/loadtest"
 )
 
 const (

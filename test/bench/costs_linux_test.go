@@ -13,9 +13,9 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/loadtest"
-	"srsx/test/peertest"
-	"srsx/test/waittest"
+	"srsx/test/kit/loadtest"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/waittest"
 )
 
 // costs are resource counts that do not depend on the machine's speed or load.

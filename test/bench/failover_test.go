@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/peertest"
+	"srsx/test/kit/peertest"
 )
 
 // recoveryPause separates a peer's return from the next fault.

@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/loadtest"
-	"srsx/test/peertest"
-	"srsx/test/realorigin"
+	"srsx/test/kit/loadtest"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/realorigin"
 )
 
 // fanAtOnce is the number of viewers that connect concurrently. nginx-rtmp makes each wait

@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"testing"
 
-	"srsx/test/loadtest"
-	"srsx/test/peertest"
+	"srsx/test/kit/loadtest"
+	"srsx/test/kit/peertest"
 )
 
 // The audience of playlists.

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"testing"
 
-	"srsx/test/loadtest"
-	"srsx/test/peertest"
+	"srsx/test/kit/loadtest"
+	"srsx/test/kit/peertest"
 )
 
 const withHTTP1 = "srsx with HTTP/1.1"

@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/origintest"
-	"srsx/test/peertest"
-	"srsx/test/waittest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/waittest"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"testing"
 
-	"srsx/test/loadtest"
+	"srsx/test/kit/loadtest"
 )
 
 // liveLoad is a number of sessions at a proxy, each with its own [loadtest.Stream].

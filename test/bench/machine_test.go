@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/realorigin"
-	"srsx/test/waittest"
+	"srsx/test/kit/realorigin"
+	"srsx/test/kit/waittest"
 )
 
 // machine describes the date, hardware, versions and load of a finished run. before is the

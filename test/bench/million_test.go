@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"srsx/fsm"
-	"srsx/test/waittest"
+	"srsx/test/kit/waittest"
 )
 
 const million = 1_000_000

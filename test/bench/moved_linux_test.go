@@ -11,10 +11,10 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/mediatest"
-	"srsx/test/origintest"
-	"srsx/test/peertest"
-	"srsx/test/waittest"
+	"srsx/test/kit/mediatest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/waittest"
 )
 
 const (

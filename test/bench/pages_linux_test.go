@@ -10,7 +10,7 @@ import (
 	"testing"
 	"testing/fstest"
 
-	"srsx/test/peertest"
+	"srsx/test/kit/peertest"
 )
 
 func TestThePagesHaveABlockForEachSection(t *testing.T) {

@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/netns"
-	"srsx/test/origintest"
-	"srsx/test/peertest"
+	"srsx/test/kit/netns"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/peertest"
 )
 
 const partitions = 5

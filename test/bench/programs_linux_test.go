@@ -13,10 +13,10 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/clips"
-	"srsx/test/loadtest"
-	"srsx/test/peertest"
-	"srsx/test/waittest"
+	"srsx/test/kit/clips"
+	"srsx/test/kit/loadtest"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/waittest"
 )
 
 const (

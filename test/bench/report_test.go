@@ -11,7 +11,7 @@ import (
 
 	"github.com/jedib0t/go-pretty/v6/table"
 
-	"srsx/test/peertest"
+	"srsx/test/kit/peertest"
 )
 
 // figure is one line of the report.

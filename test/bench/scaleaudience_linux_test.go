@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/mediatest"
-	"srsx/test/peertest"
-	"srsx/test/waittest"
+	"srsx/test/kit/mediatest"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/waittest"
 )
 
 // audience is publishers and players whose frames are checked. A lost, repeated, changed or

@@ -12,11 +12,11 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/mediatest"
-	"srsx/test/netns"
-	"srsx/test/origintest"
-	"srsx/test/peertest"
-	"srsx/test/waittest"
+	"srsx/test/kit/mediatest"
+	"srsx/test/kit/netns"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/waittest"
 )
 
 const (

@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/netns"
-	"srsx/test/peertest"
-	"srsx/test/waittest"
+	"srsx/test/kit/netns"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/waittest"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/loadtest"
+	"srsx/test/kit/loadtest"
 )
 
 // BenchmarkSteady runs 1,000 publishers and 1,000 players for ten minutes. Resource use must

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/loadtest"
+	"srsx/test/kit/loadtest"
 )
 
 // protocol is the kind of traffic through a relay.

@@ -11,10 +11,10 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/loadtest"
-	"srsx/test/peertest"
-	"srsx/test/realorigin"
-	"srsx/test/waittest"
+	"srsx/test/kit/loadtest"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/realorigin"
+	"srsx/test/kit/waittest"
 )
 
 // Third-party TCP relays to compare with.

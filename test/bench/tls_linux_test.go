@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/loadtest"
+	"srsx/test/kit/loadtest"
 )
 
 // tlsLabel names a kind of live session with TLS.

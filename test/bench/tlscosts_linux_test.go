@@ -5,7 +5,7 @@ package bench
 import (
 	"testing"
 
-	"srsx/test/loadtest"
+	"srsx/test/kit/loadtest"
 )
 
 // TestTLSCosts holds sessions with TLS to the system calls of plain ones, and to no goroutines.

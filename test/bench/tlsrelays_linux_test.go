@@ -7,9 +7,9 @@ import (
 	"path/filepath"
 	"testing"
 
-	"srsx/test/certtest"
-	"srsx/test/loadtest"
-	"srsx/test/peertest"
+	"srsx/test/kit/loadtest"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/tlstest"
 )
 
 const (
@@ -21,14 +21,14 @@ const (
 
 // tlsSite starts relays that terminate TLS with the same certificate.
 type tlsSite struct {
-	ca   *certtest.CA
+	ca   *tlstest.CA
 	file string // certificate and key
 }
 
 // newTLSSite issues a certificate with an ECDSA P-256 key.
 func newTLSSite(tb testing.TB) tlsSite {
 	tb.Helper()
-	s := tlsSite{certtest.NewCA(tb), filepath.Join(tb.TempDir(), "cert.pem")}
+	s := tlsSite{tlstest.NewCA(tb), filepath.Join(tb.TempDir(), "cert.pem")}
 	s.ca.Issue(tb, s.file, tlsName)
 	return s
 }

@@ -20,7 +20,7 @@ import (
 
 	"srsx/proxy/srt/wire"
 	"srsx/proxy/webrtc/sdp"
-	"srsx/test/peertest"
+	"srsx/test/kit/peertest"
 )
 
 // udpKind is a protocol of media.

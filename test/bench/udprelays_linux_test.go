@@ -14,7 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"srsx/test/peertest"
+	"srsx/test/kit/peertest"
 )
 
 // Baseline UDP relays. They parse nothing, and open an upstream socket per client address so

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/rtctest"
-	"srsx/test/waittest"
+	"srsx/test/kit/rtctest"
+	"srsx/test/kit/waittest"
 )
 
 const (

@@ -18,8 +18,8 @@ import (
 	"github.com/pion/webrtc/v4"
 	"github.com/pion/webrtc/v4/pkg/media"
 
-	"srsx/test/netns"
-	"srsx/test/waittest"
+	"srsx/test/kit/netns"
+	"srsx/test/kit/waittest"
 )
 
 // The stream: H.264 with a key frame each second, and Opus at 64 kbit/s. Servers decode neither, so

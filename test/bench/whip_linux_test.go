@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/netns"
-	"srsx/test/peertest"
-	"srsx/test/realorigin"
+	"srsx/test/kit/netns"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/realorigin"
 )
 
 const (

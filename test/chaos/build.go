@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"srsx/test/peertest"
+	"srsx/test/kit/peertest"
 )
 
 // build compiles srsx with an overlay of patched sources.

@@ -12,9 +12,9 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/mediatest"
-	"srsx/test/netns"
-	"srsx/test/waittest"
+	"srsx/test/kit/mediatest"
+	"srsx/test/kit/netns"
+	"srsx/test/kit/waittest"
 )
 
 const (

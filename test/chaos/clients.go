@@ -16,7 +16,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"srsx/test/peertest"
+	"srsx/test/kit/peertest"
 )
 
 // clients place, move, forget and read streams through random peers and check the histories.

@@ -5,7 +5,7 @@ package chaos
 import (
 	"testing"
 
-	"srsx/test/peertest"
+	"srsx/test/kit/peertest"
 )
 
 func TestIndexRegressionIsDetected(t *testing.T) {

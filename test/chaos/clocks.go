@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/peertest"
+	"srsx/test/kit/peertest"
 )
 
 // The offset is patched into the standard library, so it affects the whole peer and production code

@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"srsx/test/waittest"
+	"srsx/test/kit/waittest"
 )
 
 // disk is a small loop-mounted file system that can be filled and frozen. It requires root.

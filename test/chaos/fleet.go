@@ -15,10 +15,10 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/netns"
-	"srsx/test/origintest"
-	"srsx/test/peertest"
-	"srsx/test/waittest"
+	"srsx/test/kit/netns"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/waittest"
 )
 
 // Fleet is a cluster, one peer per host, and its origins. Methods that take a testing.TB must run

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/mediatest"
-	"srsx/test/peertest"
+	"srsx/test/kit/mediatest"
+	"srsx/test/kit/peertest"
 )
 
 // keyedViewer plays a channel at an edge, with a new key for each connection.

@@ -10,8 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"srsx/test/mediatest"
-	"srsx/test/waittest"
+	"srsx/test/kit/mediatest"
+	"srsx/test/kit/waittest"
 )
 
 const (

@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"srsx/fsm"
-	"srsx/test/peertest"
-	"srsx/test/waittest"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/waittest"
 )
 
 // TransferLeadership transfers leadership every second.

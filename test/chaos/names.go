@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/origintest"
+	"srsx/test/kit/origintest"
 )
 
 // mediaName has one address for each media origin, as a Compose service or a headless Service does.

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/netns"
+	"srsx/test/kit/netns"
 )
 
 // These faults drop only traffic between peers, so they must not cut any session.

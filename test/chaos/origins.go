@@ -11,8 +11,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"srsx/test/mediatest"
-	"srsx/test/origintest"
+	"srsx/test/kit/mediatest"
+	"srsx/test/kit/origintest"
 )
 
 // RestartOrigins restarts the two media origins in turn, twice each. A fifth failure under a stream may pause

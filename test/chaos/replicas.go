@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"srsx/fsm"
-	"srsx/test/peertest"
-	"srsx/test/waittest"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/waittest"
 )
 
 // replicas samples the peers' states and checks that they are equal at equal log indexes. It is

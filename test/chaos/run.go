@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"srsx/fsm"
-	"srsx/test/peertest"
-	"srsx/test/waittest"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/waittest"
 )
 
 // Config of a [Run].

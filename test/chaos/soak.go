@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"srsx/fsm"
-	"srsx/test/peertest"
+	"srsx/test/kit/peertest"
 )
 
 // Sample is the total resource usage of all peers in one period of the soak.

@@ -13,7 +13,7 @@ import (
 
 	gosrt "github.com/datarhei/gosrt"
 
-	"srsx/test/srttest"
+	"srsx/test/kit/srttest"
 )
 
 const srtApp = "srt" // the app of the streams that are published by SRT

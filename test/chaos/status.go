@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/mediatest"
+	"srsx/test/kit/mediatest"
 )
 
 // What srsx status promises.

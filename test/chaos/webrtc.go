@@ -18,7 +18,7 @@ import (
 	"github.com/pion/rtp"
 	"github.com/pion/webrtc/v4"
 
-	"srsx/test/rtctest"
+	"srsx/test/kit/rtctest"
 )
 
 const rtcApp = "rtc" // the app of the streams that are published by WebRTC

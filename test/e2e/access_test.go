@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"srsx/proxy/admin"
-	"srsx/test/origintest"
-	"srsx/test/peertest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/peertest"
 )
 
 const (

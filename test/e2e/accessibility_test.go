@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"srsx/test/peertest"
+	"srsx/test/kit/peertest"
 )
 
 // checkAccessibility fails for each serious or critical finding of axe-core in the page as it is now.

@@ -18,7 +18,7 @@ import (
 
 	"srsx/proxy/admin"
 	"srsx/test/chaos"
-	"srsx/test/waittest"
+	"srsx/test/kit/waittest"
 )
 
 var (

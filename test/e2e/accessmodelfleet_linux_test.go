@@ -19,10 +19,10 @@ import (
 	"golang.org/x/sys/unix"
 
 	"srsx/proxy/admin"
-	"srsx/test/netns"
-	"srsx/test/peertest"
-	"srsx/test/redistest"
-	"srsx/test/waittest"
+	"srsx/test/kit/netns"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/redistest"
+	"srsx/test/kit/waittest"
 )
 
 type modelBuild struct {

@@ -16,23 +16,23 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/certtest"
-	"srsx/test/peertest"
-	"srsx/test/waittest"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/tlstest"
+	"srsx/test/kit/waittest"
 )
 
 // pebble is an ACME CA (RFC 8555) that resolves every name to this host.
 type pebble struct {
-	directory  string       // URL
-	management string       // URL
-	ca         *certtest.CA // of its own server
+	directory  string      // URL
+	management string      // URL
+	ca         *tlstest.CA // of its own server
 }
 
 // startPebble starts the CA. It validates challenges on these ports instead of 80 and 443.
 func startPebble(t *testing.T, httpPort, tlsPort string) pebble {
 	t.Helper()
 	ports := peertest.FreePorts(t)
-	ca := certtest.NewCA(t)
+	ca := tlstest.NewCA(t)
 	dir := t.TempDir()
 	cert := filepath.Join(dir, "server.pem")
 	ca.Issue(t, cert, "127.0.0.1")

@@ -18,11 +18,11 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/certtest"
-	"srsx/test/netns"
-	"srsx/test/peertest"
-	"srsx/test/realorigin"
-	"srsx/test/waittest"
+	"srsx/test/kit/netns"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/realorigin"
+	"srsx/test/kit/tlstest"
+	"srsx/test/kit/waittest"
 )
 
 // serverKind is a kind of configuration that operators have, with its clients.
@@ -121,7 +121,7 @@ func newAdoption(t *testing.T, program realorigin.Program, kind serverKind, clip
 func (a *adoption) install(host *netns.Host) peertest.Terminal {
 	desk := peertest.NewTerminal(a.t, host)
 	desk.Shell(a.t, "mkdir objs")
-	certtest.NewCA(a.t).IssueRSA(a.t, filepath.Join(desk.Dir, "both.pem"), "media.example")
+	tlstest.NewCA(a.t).IssueRSA(a.t, filepath.Join(desk.Dir, "both.pem"), "media.example")
 
 	for name, text := range a.kind.files {
 		path := filepath.Join(desk.Dir, strings.Replace(name, "main", "main"+a.ext, 1))

@@ -18,8 +18,8 @@ import (
 
 	gosrt "github.com/datarhei/gosrt"
 
-	"srsx/test/mediatest"
-	"srsx/test/realorigin"
+	"srsx/test/kit/mediatest"
+	"srsx/test/kit/realorigin"
 )
 
 // silenceTime is how long a client waits where silence is an answer: at a closed UDP port, or for a stream that may not exist.

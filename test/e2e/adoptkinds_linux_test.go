@@ -2,7 +2,7 @@
 
 package e2e
 
-import "srsx/test/realorigin"
+import "srsx/test/kit/realorigin"
 
 const (
 	inForeground  = "daemon off; srs_log_tank console;\n"

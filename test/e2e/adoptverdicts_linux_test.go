@@ -12,9 +12,9 @@ import (
 	"sync"
 	"testing"
 
-	"srsx/test/peertest"
-	"srsx/test/realorigin"
-	"srsx/test/waittest"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/realorigin"
+	"srsx/test/kit/waittest"
 )
 
 var (

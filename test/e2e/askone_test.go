@@ -8,10 +8,10 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/peertest"
-	"srsx/test/redistest"
-	"srsx/test/rtctest"
-	"srsx/test/waittest"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/redistest"
+	"srsx/test/kit/rtctest"
+	"srsx/test/kit/waittest"
 )
 
 // eachGroup runs a test with n peers that agree by Raft, and with n that use Redis.

@@ -16,15 +16,15 @@ import (
 	cdppage "github.com/chromedp/cdproto/page"
 	"github.com/chromedp/chromedp"
 
-	"srsx/test/browsertest"
-	"srsx/test/peertest"
-	"srsx/test/waittest"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/playertest"
+	"srsx/test/kit/waittest"
 )
 
 // browser starts Chromium for ten minutes at most. That catches hangs; each wait on a page has its own timeout.
 func browser(t *testing.T, more ...chromedp.ExecAllocatorOption) context.Context {
 	t.Helper()
-	ctx, stop := context.WithTimeout(browsertest.Start(t, more...), 10*time.Minute)
+	ctx, stop := context.WithTimeout(playertest.Chromium(t, more...), 10*time.Minute)
 	t.Cleanup(stop)
 	return ctx
 }

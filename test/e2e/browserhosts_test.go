@@ -10,9 +10,9 @@ import (
 
 	"github.com/chromedp/chromedp"
 
-	"srsx/test/peertest"
-	"srsx/test/rtctest"
-	"srsx/test/waittest"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/rtctest"
+	"srsx/test/kit/waittest"
 )
 
 // recordFailures keeps each error of the page in window.failures, because the next connection soon replaces it.

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/peertest"
-	"srsx/test/waittest"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/waittest"
 )
 
 // Beyond 16 members the leader writes several changes as one, so it may die before it has written some.

@@ -13,12 +13,12 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"srsx/proxy/admin"
-	"srsx/test/cameratest"
-	"srsx/test/clips"
-	"srsx/test/mediatest"
-	"srsx/test/peertest"
-	"srsx/test/realorigin"
-	"srsx/test/waittest"
+	"srsx/test/kit/cameratest"
+	"srsx/test/kit/clips"
+	"srsx/test/kit/mediatest"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/realorigin"
+	"srsx/test/kit/waittest"
 )
 
 func TestGuidesCamera(t *testing.T) {

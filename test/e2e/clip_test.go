@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/clips"
-	"srsx/test/judge"
+	"srsx/test/kit/clips"
+	"srsx/test/kit/judge"
 )
 
 // videoRate is the frames a second that the encoders send.

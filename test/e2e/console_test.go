@@ -13,11 +13,11 @@ import (
 
 	"github.com/chromedp/chromedp"
 
-	"srsx/test/origintest"
-	"srsx/test/peertest"
-	"srsx/test/redistest"
-	"srsx/test/rtctest"
-	"srsx/test/waittest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/redistest"
+	"srsx/test/kit/rtctest"
+	"srsx/test/kit/waittest"
 )
 
 // openConsole opens the console of a peer at a place such as streams/VHOST/APP/NAME.

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"srsx/proxy/admin"
-	"srsx/test/peertest"
+	"srsx/test/kit/peertest"
 )
 
 // noConfiguration answers what the console reads, for a page without an agent.

@@ -16,7 +16,7 @@ import (
 	"testing"
 
 	"srsx/proxy/session/quality"
-	"srsx/test/peertest"
+	"srsx/test/kit/peertest"
 )
 
 // troubledReport returns a report on live/cam that has the signs of every verdict, so that only the

@@ -27,7 +27,7 @@ import (
 	"srsx/proxy/web/address"
 	"srsx/proxy/web/console"
 	"srsx/proxy/web/player"
-	"srsx/test/waittest"
+	"srsx/test/kit/waittest"
 )
 
 // page serves the console and the admin API in this process, so streams need no publishers.

@@ -8,8 +8,8 @@ import (
 	"sync"
 	"testing"
 
-	"srsx/test/origintest"
-	"srsx/test/peertest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/peertest"
 )
 
 func TestCrowdOfEncodersBehindOneAddressPublishes(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"srsx/test/peertest"
+	"srsx/test/kit/peertest"
 )
 
 // The systemd unit is valid and has a low exposure score.

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/peertest"
-	"srsx/test/waittest"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/waittest"
 )
 
 // A drain is replicated, so it outlives the leader and the peer that took the command.

@@ -8,10 +8,10 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/origintest"
-	"srsx/test/peertest"
-	"srsx/test/rtctest"
-	"srsx/test/waittest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/rtctest"
+	"srsx/test/kit/waittest"
 )
 
 // requireSays runs a command, and checks its exit code and some texts of its output on either stream.

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/origintest"
+	"srsx/test/kit/origintest"
 )
 
 func TestEdgeServesFLVAsSRSDoes(t *testing.T) {

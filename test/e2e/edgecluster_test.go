@@ -15,11 +15,11 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/origintest"
-	"srsx/test/peertest"
-	"srsx/test/rtctest"
-	"srsx/test/srttest"
-	"srsx/test/waittest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/rtctest"
+	"srsx/test/kit/srttest"
+	"srsx/test/kit/waittest"
 )
 
 // edgeOf runs an edge in a cluster.

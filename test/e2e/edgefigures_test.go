@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"srsx/proxy/session/quality"
-	"srsx/test/origintest"
-	"srsx/test/waittest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/waittest"
 )
 
 func TestEdgeIsNamedAndItsPullIsNoViewer(t *testing.T) {

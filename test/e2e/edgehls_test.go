@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/peertest"
-	"srsx/test/waittest"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/waittest"
 )
 
 // An encoder publishes at an edge and nginx segments the stream. Players fetch it through the edge

@@ -17,12 +17,12 @@ import (
 
 	"github.com/gobwas/ws"
 
-	"srsx/test/mediatest"
-	"srsx/test/origintest"
-	"srsx/test/peertest"
-	"srsx/test/rtctest"
-	"srsx/test/srttest"
-	"srsx/test/waittest"
+	"srsx/test/kit/mediatest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/rtctest"
+	"srsx/test/kit/srttest"
+	"srsx/test/kit/waittest"
 )
 
 // authServer is a hook endpoint that admits clients with pass=yes.

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	"srsx/test/mediatest"
-	"srsx/test/origintest"
-	"srsx/test/peertest"
+	"srsx/test/kit/mediatest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/peertest"
 )
 
 // The edge sends its own token upstream. A viewer's token reaches neither the origin nor other

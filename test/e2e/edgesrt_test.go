@@ -7,9 +7,9 @@ import (
 	"sync"
 	"testing"
 
-	"srsx/test/peertest"
-	"srsx/test/srttest"
-	"srsx/test/waittest"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/srttest"
+	"srsx/test/kit/waittest"
 )
 
 // players counts the playing callers at an origin.

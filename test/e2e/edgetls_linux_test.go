@@ -6,17 +6,17 @@ import (
 	"strings"
 	"testing"
 
-	"srsx/test/certtest"
-	"srsx/test/netns"
-	"srsx/test/origintest"
-	"srsx/test/peertest"
-	"srsx/test/waittest"
+	"srsx/test/kit/netns"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/tlstest"
+	"srsx/test/kit/waittest"
 )
 
 func TestEachAddressOfAnUpstreamIsVerifiedAgainstItsName(t *testing.T) {
 	t.Parallel()
 
-	ca := certtest.NewCA(t)
+	ca := tlstest.NewCA(t)
 	lan := netns.New(t)
 	right, wrong, rented := lan.Host(t), lan.Host(t), lan.Host(t)
 	lan.Name(t, "proxy.test", right.IP(), wrong.IP())

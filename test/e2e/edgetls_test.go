@@ -14,12 +14,12 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/agenttest"
-	"srsx/test/certtest"
-	"srsx/test/origintest"
-	"srsx/test/peertest"
-	"srsx/test/rtctest"
-	"srsx/test/waittest"
+	"srsx/test/kit/agenttest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/rtctest"
+	"srsx/test/kit/tlstest"
+	"srsx/test/kit/waittest"
 )
 
 // wiretap keeps all bytes that pass its ports, in both directions.
@@ -73,7 +73,7 @@ func (w *wiretap) before(t *testing.T, target string) string {
 	return ln.Addr().String()
 }
 
-func issueFor(t *testing.T, ca *certtest.CA, name string) (file string) {
+func issueFor(t *testing.T, ca *tlstest.CA, name string) (file string) {
 	t.Helper()
 
 	file = filepath.Join(t.TempDir(), "cert.pem")
@@ -86,7 +86,7 @@ func issueFor(t *testing.T, ca *certtest.CA, name string) (file string) {
 func TestNoKeyAndNoFrameIsReadableOnAnEncryptedLink(t *testing.T) {
 	t.Parallel()
 
-	ca := certtest.NewCA(t)
+	ca := tlstest.NewCA(t)
 	for _, hasTLS := range []bool{true, false} {
 		t.Run(fmt.Sprint("tls=", hasTLS), func(t *testing.T) {
 			t.Parallel()
@@ -165,12 +165,12 @@ func requireReadableProtocolsRefused(t *testing.T, edge *peertest.Peer) {
 func TestUpstreamIsDownWithTheCauseOfItsTLSFailure(t *testing.T) {
 	t.Parallel()
 
-	ca := certtest.NewCA(t)
+	ca := tlstest.NewCA(t)
 	for cause, c := range map[string]struct {
 		upstream []string
 		hasTLS   bool
 	}{
-		"name its CA with -upstream-ca":      {[]string{"-cert", issueFor(t, certtest.NewCA(t), "127.0.0.1")}, true},
+		"name its CA with -upstream-ca":      {[]string{"-cert", issueFor(t, tlstest.NewCA(t), "127.0.0.1")}, true},
 		"valid for 127.0.0.2, not 127.0.0.1": {[]string{"-cert", issueFor(t, ca, "127.0.0.2")}, true},
 		"may not offer TLS":                  {nil, true},
 		"takes only TLS":                     {[]string{"-cert", issueFor(t, ca, "127.0.0.1"), "-tls-only", "rtmp,http,api"}, false},
@@ -206,7 +206,7 @@ func TestSettingsThatLeaveALinkReadableAreRefused(t *testing.T) {
 
 	for want, flags := range map[string][]string{
 		"b.test would be plain":        {"-upstream", "tls://a.test,b.test"},
-		"a.test would be plain":        {"-upstream", "a.test", "-upstream-ca", certtest.NewCA(t).File},
+		"a.test would be plain":        {"-upstream", "a.test", "-upstream-ca", tlstest.NewCA(t).File},
 		"neither HOST nor tls://HOST":  {"-upstream", "https://a.test"},
 		"upstream-ca: ":                {"-upstream", "tls://a.test", "-upstream-ca", agenttest.WriteFile(t, "no PEM")},
 		"cannot be used with tls":      withOrigin(", rtmp: 1936, srt: 10080"),

@@ -18,12 +18,12 @@ import (
 	"testing"
 
 	"srsx/proxy/admin"
-	"srsx/test/mediatest"
-	"srsx/test/origintest"
-	"srsx/test/peertest"
-	"srsx/test/rtctest"
-	"srsx/test/srttest"
-	"srsx/test/waittest"
+	"srsx/test/kit/mediatest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/rtctest"
+	"srsx/test/kit/srttest"
+	"srsx/test/kit/waittest"
 )
 
 const (

@@ -12,12 +12,12 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/agenttest"
-	"srsx/test/mediatest"
-	"srsx/test/netns"
-	"srsx/test/peertest"
-	"srsx/test/realorigin"
-	"srsx/test/waittest"
+	"srsx/test/kit/agenttest"
+	"srsx/test/kit/mediatest"
+	"srsx/test/kit/netns"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/realorigin"
+	"srsx/test/kit/waittest"
 )
 
 // encoderRecipe returns the text and the fenced blocks under a heading of the page for encoders.

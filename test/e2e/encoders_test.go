@@ -5,8 +5,8 @@ package e2e
 import (
 	"testing"
 
-	"srsx/test/peertest"
-	"srsx/test/waittest"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/waittest"
 )
 
 // gstreamer publishes the clip through one of GStreamer's RTMP sinks.

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/netns"
-	"srsx/test/waittest"
+	"srsx/test/kit/netns"
+	"srsx/test/kit/waittest"
 )
 
 func TestNewStreamsArePlacedSoonAfterTheLeaderFallsSilent(t *testing.T) {

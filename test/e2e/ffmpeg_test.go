@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/peertest"
+	"srsx/test/kit/peertest"
 )
 
 // playerTimeout bounds one ffmpeg playback. On a busy machine, start-up alone takes many seconds.

@@ -17,9 +17,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"srsx/test/mediatest"
-	"srsx/test/netns"
-	"srsx/test/waittest"
+	"srsx/test/kit/mediatest"
+	"srsx/test/kit/netns"
+	"srsx/test/kit/waittest"
 )
 
 // A firewall between one peer and the leader causes no change of leader, because the third peer

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"srsx/proxy/admin"
-	"srsx/test/peertest"
-	"srsx/test/redistest"
-	"srsx/test/waittest"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/redistest"
+	"srsx/test/kit/waittest"
 )
 
 func TestAbsentRedisPeerIsNamedUntilItIsRemoved(t *testing.T) {

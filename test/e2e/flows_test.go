@@ -8,10 +8,10 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/peertest"
-	"srsx/test/rtctest"
-	"srsx/test/srttest"
-	"srsx/test/waittest"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/rtctest"
+	"srsx/test/kit/srttest"
+	"srsx/test/kit/waittest"
 )
 
 // udpFlows is streams published and played by WebRTC, and as many by SRT.

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/netns"
-	"srsx/test/peertest"
+	"srsx/test/kit/netns"
+	"srsx/test/kit/peertest"
 )
 
 func TestFivePeersThatExpectThreeFoundOneCluster(t *testing.T) {

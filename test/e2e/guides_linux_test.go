@@ -10,9 +10,9 @@ import (
 	"strings"
 	"testing"
 
-	"srsx/test/peertest"
-	"srsx/test/realorigin"
-	"srsx/test/waittest"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/realorigin"
+	"srsx/test/kit/waittest"
 )
 
 func TestReadmeLeadsToAnEncryptedCluster(t *testing.T) {

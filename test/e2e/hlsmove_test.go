@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"srsx/proxy/media/m3u8"
-	"srsx/test/origintest"
-	"srsx/test/waittest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/waittest"
 )
 
 // ffmpeg and hls.js watch at a proxy and at an edge while the stream is moved, and while the

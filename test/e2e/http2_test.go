@@ -12,17 +12,16 @@ import (
 
 	"github.com/chromedp/chromedp"
 
-	"srsx/test/certtest"
-	"srsx/test/origintest"
-	"srsx/test/peertest"
-	"srsx/test/tlstest"
-	"srsx/test/waittest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/tlstest"
+	"srsx/test/kit/waittest"
 )
 
 // withHTTP2 returns the flags of a peer, and a client that speaks only HTTP/2.
 func withHTTP2(t *testing.T) ([]string, *http.Client) {
 	t.Helper()
-	ca := certtest.NewCA(t)
+	ca := tlstest.NewCA(t)
 	file := filepath.Join(t.TempDir(), "cert.pem")
 	ca.Issue(t, file, "media.example.com")
 

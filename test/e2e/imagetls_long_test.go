@@ -20,9 +20,9 @@ import (
 
 	"golang.org/x/crypto/x509roots/fallback/bundle"
 
-	"srsx/test/origintest"
-	"srsx/test/peertest"
-	"srsx/test/waittest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/waittest"
 )
 
 // outsideServers are the addresses that a peer in the image verifies.

@@ -18,9 +18,9 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/mediatest"
-	"srsx/test/peertest"
-	"srsx/test/waittest"
+	"srsx/test/kit/mediatest"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/waittest"
 )
 
 // installed is a peer whose binary is a file that an upgrade replaces.

@@ -13,9 +13,9 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/netns"
-	"srsx/test/peertest"
-	"srsx/test/waittest"
+	"srsx/test/kit/netns"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/waittest"
 )
 
 // stepTimeout bounds one step of a guide on a busy machine.

@@ -11,8 +11,8 @@ import (
 	"path/filepath"
 	"testing"
 
-	"srsx/test/peertest"
-	"srsx/test/waittest"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/waittest"
 )
 
 func TestMain(m *testing.M) {

@@ -13,10 +13,10 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/netns"
-	"srsx/test/origintest"
-	"srsx/test/peertest"
-	"srsx/test/waittest"
+	"srsx/test/kit/netns"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/waittest"
 )
 
 // excused is the most blocks that may be marked as not run. Prefer running a new block.

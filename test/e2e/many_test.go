@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/mediatest"
-	"srsx/test/peertest"
-	"srsx/test/waittest"
+	"srsx/test/kit/mediatest"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/waittest"
 )
 
 // published counts the streams that have a publisher, by origin.

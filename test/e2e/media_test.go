@@ -9,9 +9,9 @@ import (
 	"slices"
 	"testing"
 
-	"srsx/test/mediatest"
-	"srsx/test/peertest"
-	"srsx/test/waittest"
+	"srsx/test/kit/mediatest"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/waittest"
 )
 
 // publishing reports whether app/name has a publisher, as the peer knows it.

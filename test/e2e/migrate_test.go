@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/peertest"
-	"srsx/test/redistest"
-	"srsx/test/waittest"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/redistest"
+	"srsx/test/kit/waittest"
 )
 
 // Follows docs/reference/redis.md, "From Redis to a cluster, and back". The stream plays at every peer

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"srsx/test/peertest"
+	"srsx/test/kit/peertest"
 )
 
 // monitoringFile reads a file that monitoring systems load.

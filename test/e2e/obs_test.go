@@ -9,8 +9,8 @@ import (
 	"regexp"
 	"testing"
 
-	"srsx/test/peertest"
-	"srsx/test/waittest"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/waittest"
 )
 
 // obsGlobal disables the first-run wizard. obsProfile selects small frames and one key frame a

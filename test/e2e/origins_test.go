@@ -12,9 +12,9 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/peertest"
-	"srsx/test/realorigin"
-	"srsx/test/waittest"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/realorigin"
+	"srsx/test/kit/waittest"
 )
 
 // origin is a real media server. Neither lalserver nor nginx can register, so

@@ -13,10 +13,10 @@ import (
 
 	"github.com/bluenviron/gortmplib/pkg/amf0"
 
-	"srsx/test/mediatest"
-	"srsx/test/origintest"
-	"srsx/test/peertest"
-	"srsx/test/waittest"
+	"srsx/test/kit/mediatest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/waittest"
 )
 
 func TestStreamOutlivesAHang(t *testing.T) {

@@ -13,10 +13,10 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/peertest"
-	"srsx/test/proxytest"
-	"srsx/test/redistest"
-	"srsx/test/waittest"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/proxytest"
+	"srsx/test/kit/redistest"
+	"srsx/test/kit/waittest"
 )
 
 // recordHooks returns a configuration whose publish hooks write their actions to a log.

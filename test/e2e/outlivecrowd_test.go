@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/mediatest"
-	"srsx/test/waittest"
+	"srsx/test/kit/mediatest"
+	"srsx/test/kit/waittest"
 )
 
 var audienceStreams = crowdSize(12, 100) // with two players each

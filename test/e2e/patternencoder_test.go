@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/mediatest"
-	"srsx/test/waittest"
+	"srsx/test/kit/mediatest"
+	"srsx/test/kit/waittest"
 )
 
 // encoder publishes a pattern and reconnects for ever, as encoders do.

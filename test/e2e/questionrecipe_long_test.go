@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/peertest"
-	"srsx/test/redistest"
-	"srsx/test/waittest"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/redistest"
+	"srsx/test/kit/waittest"
 )
 
 func TestQuestionToAllPeersByTheDocs(t *testing.T) {

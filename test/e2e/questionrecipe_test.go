@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"srsx/test/peertest"
+	"srsx/test/kit/peertest"
 )
 
 // The long form also builds and runs the result.

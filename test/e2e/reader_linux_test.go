@@ -12,9 +12,9 @@ import (
 	"strings"
 	"testing"
 
-	"srsx/test/netns"
-	"srsx/test/peertest"
-	"srsx/test/realorigin"
+	"srsx/test/kit/netns"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/realorigin"
 )
 
 // reader follows the README and the guides word for word. It reads their blocks as a person does:

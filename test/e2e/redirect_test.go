@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"srsx/test/peertest"
-	"srsx/test/waittest"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/waittest"
 )
 
 // redirectedPlayers is a page of a third site, so the browser comes to the edge with "Origin: null".

@@ -16,9 +16,9 @@ import (
 	"github.com/bluenviron/gortmplib/pkg/amf0"
 
 	"srsx/proxy/transport/hop"
-	"srsx/test/mediatest"
-	"srsx/test/peertest"
-	"srsx/test/waittest"
+	"srsx/test/kit/mediatest"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/waittest"
 )
 
 // tap relays between a client and a peer and records the client's bytes.

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"srsx/test/peertest"
+	"srsx/test/kit/peertest"
 )
 
 // The release is reproducible, and each of its forms installs a working service.

@@ -16,14 +16,14 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/certtest"
-	"srsx/test/mediatest"
-	"srsx/test/origintest"
-	"srsx/test/peertest"
-	"srsx/test/redistest"
-	"srsx/test/rtctest"
-	"srsx/test/srttest"
-	"srsx/test/waittest"
+	"srsx/test/kit/mediatest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/redistest"
+	"srsx/test/kit/rtctest"
+	"srsx/test/kit/srttest"
+	"srsx/test/kit/tlstest"
+	"srsx/test/kit/waittest"
 )
 
 func TestRestartRefusesAndCutsNoClient(t *testing.T) {
@@ -318,7 +318,7 @@ func (c connected) DialContext(context.Context, string, string) (net.Conn, error
 func TestConnectedClientsAreServed(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "cert.pem")
-	certtest.NewCA(t).Issue(t, file, "127.0.0.1")
+	tlstest.NewCA(t).Issue(t, file, "127.0.0.1")
 	for name, flags := range map[string][]string{"plain": nil, "plain or encrypted": {"-cert", file}} {
 		p := install(t, peertest.Options{Flags: flags})
 		origintest.Start(t, origintest.Config{Server: "o1", Register: p.Register(), Interval: time.Second})

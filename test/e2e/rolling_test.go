@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/peertest"
-	"srsx/test/waittest"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/waittest"
 )
 
 // Each peer has encoders of its own, and players of all streams.

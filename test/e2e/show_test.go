@@ -12,9 +12,9 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/origintest"
-	"srsx/test/peertest"
-	"srsx/test/waittest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/waittest"
 )
 
 var timed = flag.Bool("timed", false, "also check how long failovers and drains take; needs an idle machine")

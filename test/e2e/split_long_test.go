@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/peertest"
-	"srsx/test/waittest"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/waittest"
 )
 
 // splitLasts far exceeds peer leases, the origin TTL and every retry backoff.

@@ -7,10 +7,10 @@ import (
 	"regexp"
 	"testing"
 
-	"srsx/test/peertest"
-	"srsx/test/rtctest"
-	"srsx/test/srttest"
-	"srsx/test/waittest"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/rtctest"
+	"srsx/test/kit/srttest"
+	"srsx/test/kit/waittest"
 )
 
 // eachWebRTC is eachSRS for WebRTC.

@@ -12,9 +12,9 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/peertest"
-	"srsx/test/srttest"
-	"srsx/test/waittest"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/srttest"
+	"srsx/test/kit/waittest"
 )
 
 // srtPeer runs a peer in front of SRT origins.

@@ -12,10 +12,10 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/netns"
-	"srsx/test/peertest"
-	"srsx/test/srttest"
-	"srsx/test/waittest"
+	"srsx/test/kit/netns"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/srttest"
+	"srsx/test/kit/waittest"
 )
 
 // Few flows run for long, because each connection costs 400 control packets a second, whatever its bit rate.

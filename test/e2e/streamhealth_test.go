@@ -8,9 +8,9 @@ import (
 	"testing"
 
 	"srsx/proxy/admin"
-	"srsx/test/peertest"
-	"srsx/test/redistest"
-	"srsx/test/waittest"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/redistest"
+	"srsx/test/kit/waittest"
 )
 
 // awaitReport waits until a peer describes a stream's health in a way.

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"srsx/cluster/transport/pki"
-	"srsx/test/peertest"
-	"srsx/test/waittest"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/waittest"
 )
 
 // clusterKey is for gossip, which certificates do not protect.

@@ -12,11 +12,11 @@ import (
 	"time"
 
 	"srsx/proxy/admin"
-	"srsx/test/peertest"
-	"srsx/test/redistest"
-	"srsx/test/rtctest"
-	"srsx/test/srttest"
-	"srsx/test/waittest"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/redistest"
+	"srsx/test/kit/rtctest"
+	"srsx/test/kit/srttest"
+	"srsx/test/kit/waittest"
 )
 
 // oldFleet is a fleet that starts on an earlier release, built from the git history.

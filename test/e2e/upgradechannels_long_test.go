@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"srsx/proxy/admin"
-	"srsx/test/cameratest"
-	"srsx/test/clips"
-	"srsx/test/peertest"
-	"srsx/test/waittest"
+	"srsx/test/kit/cameratest"
+	"srsx/test/kit/clips"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/waittest"
 )
 
 const threeChannels = `channels:

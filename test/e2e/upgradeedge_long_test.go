@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"srsx/proxy/admin"
-	"srsx/test/peertest"
-	"srsx/test/waittest"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/waittest"
 )
 
 func TestUpgradeFromAReleaseWithEdgeTokens(t *testing.T) {

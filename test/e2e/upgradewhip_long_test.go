@@ -5,7 +5,7 @@ package e2e
 import (
 	"testing"
 
-	"srsx/test/peertest"
+	"srsx/test/kit/peertest"
 )
 
 func TestTerminatedEncoderIsEndedAtAnOlderPeer(t *testing.T) {

@@ -17,9 +17,9 @@ import (
 	"syscall"
 	"testing"
 
-	"srsx/test/peertest"
-	"srsx/test/rtctest"
-	"srsx/test/waittest"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/rtctest"
+	"srsx/test/kit/waittest"
 )
 
 // usage has the keys of a hook's call, of a log line, and of the output of the manual's example.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"srsx/test/waittest"
+	"srsx/test/kit/waittest"
 )
 
 // Cluster commands behave the same at the leader and at a follower. Exit codes: 0 done, 1 refused,

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"srsx/proxy/admin"
-	"srsx/test/peertest"
-	"srsx/test/waittest"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/waittest"
 )
 
 // walk runs an operator's commands, and logs them with their output.

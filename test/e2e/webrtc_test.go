@@ -8,10 +8,10 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/certtest"
-	"srsx/test/peertest"
-	"srsx/test/rtctest"
-	"srsx/test/waittest"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/rtctest"
+	"srsx/test/kit/tlstest"
+	"srsx/test/kit/waittest"
 )
 
 const (
@@ -77,7 +77,7 @@ func TestWHIPAndWHEPThroughAPeer(t *testing.T) {
 // Browsers allow the camera only on HTTPS pages, which can call only HTTPS URLs.
 func TestWHIPAndWHEPByHTTPS(t *testing.T) {
 	t.Parallel()
-	ca := certtest.NewCA(t)
+	ca := tlstest.NewCA(t)
 	file := filepath.Join(t.TempDir(), "cert.pem")
 	ca.Issue(t, file, "127.0.0.1")
 	peer := peertest.Start(t, peertest.Options{Flags: []string{"-cert", file, "-tls-only", "api"}})

@@ -13,9 +13,9 @@ import (
 
 	pion "github.com/pion/webrtc/v4"
 
-	"srsx/test/peertest"
-	"srsx/test/rtctest"
-	"srsx/test/waittest"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/rtctest"
+	"srsx/test/kit/waittest"
 )
 
 // only restricts a client to kinds of network.

@@ -10,8 +10,8 @@ import (
 
 	pion "github.com/pion/webrtc/v4"
 
-	"srsx/test/peertest"
-	"srsx/test/rtctest"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/rtctest"
 )
 
 func TestOlderAPIOfSRS(t *testing.T) {

@@ -16,9 +16,9 @@ import (
 	"github.com/pion/webrtc/v4"
 
 	"srsx/proxy/admin"
-	"srsx/test/peertest"
-	"srsx/test/rtctest"
-	"srsx/test/waittest"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/rtctest"
+	"srsx/test/kit/waittest"
 )
 
 const whipTerminate = "-whip-terminate"

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"srsx/test/chaos"
-	"srsx/test/peertest"
+	"srsx/test/kit/peertest"
 )
 
 func TestMain(m *testing.M) { peertest.Main(m) }

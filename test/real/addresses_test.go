@@ -16,10 +16,10 @@ import (
 
 	"github.com/pion/webrtc/v4"
 
-	"srsx/test/clips"
-	"srsx/test/peertest"
-	"srsx/test/realorigin"
-	"srsx/test/waittest"
+	"srsx/test/kit/clips"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/realorigin"
+	"srsx/test/kit/waittest"
 )
 
 var printedAddress = regexp.MustCompile(`\b(rtmp|http|srt)://\S+cam\S+`)

@@ -15,7 +15,7 @@ import (
 
 	"github.com/chromedp/chromedp"
 
-	"srsx/test/browsertest"
+	"srsx/test/kit/playertest"
 )
 
 //go:embed testdata/players.html
@@ -48,7 +48,7 @@ func newBrowserWith(t *testing.T, options []chromedp.ExecAllocatorOption, peer s
 	}))
 	t.Cleanup(site.Close)
 
-	return &browser{t: t, ctx: browsertest.Start(t, options...), page: site.URL, urls: urls}
+	return &browser{t: t, ctx: playertest.Chromium(t, options...), page: site.URL, urls: urls}
 }
 
 // load starts all players, or starts them again.

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/judge"
-	"srsx/test/realorigin"
+	"srsx/test/kit/judge"
+	"srsx/test/kit/realorigin"
 )
 
 var (

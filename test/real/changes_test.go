@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/realorigin"
+	"srsx/test/kit/realorigin"
 )
 
 // hardChanges are changes of origins that seeds rarely draw, by the origin that makes them hard.

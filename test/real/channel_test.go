@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"srsx/test/realorigin"
+	"srsx/test/kit/realorigin"
 )
 
 // runPlan performs a channel show. flags select it again.

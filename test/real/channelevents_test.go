@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"time"
 
-	"srsx/test/realorigin"
+	"srsx/test/kit/realorigin"
 )
 
 // The longest pauses of docs/reference/channels.md.

@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/judge"
-	"srsx/test/realorigin"
+	"srsx/test/kit/judge"
+	"srsx/test/kit/realorigin"
 )
 
 // gearPlan is a channel whose inputs differ.

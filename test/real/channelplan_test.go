@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"srsx/test/realorigin"
+	"srsx/test/kit/realorigin"
 )
 
 // The streams of a channel show.

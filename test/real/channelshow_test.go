@@ -18,9 +18,9 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/clips"
-	"srsx/test/judge"
-	"srsx/test/realorigin"
+	"srsx/test/kit/clips"
+	"srsx/test/kit/judge"
+	"srsx/test/kit/realorigin"
 )
 
 // outputKey is the secret in the addresses of the outputs.

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
-	"srsx/test/clips"
-	"srsx/test/judge"
-	"srsx/test/realorigin"
+	"srsx/test/kit/clips"
+	"srsx/test/kit/judge"
+	"srsx/test/kit/realorigin"
 )
 
 // finish ends a channel show, and fails for each broken promise.

@@ -13,8 +13,8 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"srsx/proxy/admin"
-	"srsx/test/peertest"
-	"srsx/test/waittest"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/waittest"
 )
 
 const (

@@ -13,9 +13,9 @@ import (
 
 	"github.com/bluenviron/gortmplib/pkg/amf0"
 
-	"srsx/test/clips"
-	"srsx/test/mediatest"
-	"srsx/test/srttest"
+	"srsx/test/kit/clips"
+	"srsx/test/kit/mediatest"
+	"srsx/test/kit/srttest"
 )
 
 // absence is how long an encoder that returns stays away.

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/peertest"
+	"srsx/test/kit/peertest"
 )
 
 // gear is one input of a channel: an encoder with its uplink, or a slate.

@@ -11,8 +11,8 @@ import (
 
 	"github.com/bluenviron/mediacommon/v2/pkg/codecs/h264"
 
-	"srsx/test/clips"
-	"srsx/test/mediatest"
+	"srsx/test/kit/clips"
+	"srsx/test/kit/mediatest"
 )
 
 var errHEVC = errors.New("invalid HEVC tag")

@@ -14,9 +14,9 @@ import (
 	"sync"
 	"time"
 
-	"srsx/test/clips"
-	"srsx/test/judge"
-	"srsx/test/realorigin"
+	"srsx/test/kit/clips"
+	"srsx/test/kit/judge"
+	"srsx/test/kit/realorigin"
 )
 
 const (

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/mediatest"
-	"srsx/test/peertest"
+	"srsx/test/kit/mediatest"
+	"srsx/test/kit/peertest"
 )
 
 // The hosts of a show with lines, besides those of its origins and peers.

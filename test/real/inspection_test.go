@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"srsx/test/peertest"
+	"srsx/test/kit/peertest"
 )
 
 var isBusy = flag.Bool("busy", false, "the machine has other work, so any leg of a show may be slow")

@@ -16,10 +16,10 @@ import (
 	"time"
 
 	"srsx/proxy/admin"
-	"srsx/test/certtest"
-	"srsx/test/netns"
-	"srsx/test/peertest"
-	"srsx/test/realorigin"
+	"srsx/test/kit/netns"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/realorigin"
+	"srsx/test/kit/tlstest"
 )
 
 const edgeSessions = 12
@@ -28,7 +28,7 @@ const edgeSessions = 12
 type internet struct {
 	t       *testing.T
 	network *netns.Network
-	ca      *certtest.CA
+	ca      *tlstest.CA
 	proxies []*peertest.Peer
 	hosts   []*netns.Host          // of the proxies
 	edges   map[string]*rentedEdge // by public host
@@ -43,7 +43,7 @@ type rentedEdge struct {
 }
 
 func newInternet(t *testing.T, origin realorigin.Program) *internet {
-	n := &internet{t: t, network: netns.New(t), ca: certtest.NewCA(t), edges: make(map[string]*rentedEdge)}
+	n := &internet{t: t, network: netns.New(t), ca: tlstest.NewCA(t), edges: make(map[string]*rentedEdge)}
 	n.viewers = n.network.Host(t)
 	n.client = &http.Client{Transport: &http.Transport{DialContext: n.viewers.DialContext, TLSClientConfig: n.ca.Trust(""), DisableKeepAlives: true}}
 

@@ -11,9 +11,9 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"srsx/test/peertest"
-	"srsx/test/realorigin"
-	"srsx/test/waittest"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/realorigin"
+	"srsx/test/kit/waittest"
 )
 
 // Players that start at any kind of origin stay connected while the stream visits the others, and comes back.

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/judge"
-	"srsx/test/realorigin"
+	"srsx/test/kit/judge"
+	"srsx/test/kit/realorigin"
 )
 
 // knownFailure is a broken promise that waits for its fix.

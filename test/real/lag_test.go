@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"srsx/test/mediatest"
+	"srsx/test/kit/mediatest"
 )
 
 // followLag returns a reader of tags that keeps v.isBehind up to date. A viewer is behind if more time has

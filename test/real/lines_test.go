@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
-	"srsx/test/realorigin"
+	"srsx/test/kit/realorigin"
 )
 
 // leg names a line of a show. The peers are at one site, and each leg leads away from it.

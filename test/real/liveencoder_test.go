@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"srsx/test/clips"
+	"srsx/test/kit/clips"
 )
 
 // encoderLoop is the length of an encoder's clip. It is a whole number of GOPs and of frames of sound.

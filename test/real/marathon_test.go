@@ -13,8 +13,8 @@ import (
 
 	"github.com/chromedp/chromedp"
 
-	"srsx/test/judge"
-	"srsx/test/proxytest"
+	"srsx/test/kit/judge"
+	"srsx/test/kit/proxytest"
 )
 
 var (

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"srsx/test/netns"
+	"srsx/test/kit/netns"
 )
 
 // newNetwork gives each program a host, and lays the lines. The clients reach the origin alone over

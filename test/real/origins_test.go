@@ -11,9 +11,9 @@ import (
 	"strings"
 	"testing"
 
-	"srsx/test/mediatest"
-	"srsx/test/peertest"
-	"srsx/test/realorigin"
+	"srsx/test/kit/mediatest"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/realorigin"
 )
 
 // stream is the app and name of every show.

@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/netns"
-	"srsx/test/peertest"
-	"srsx/test/playertest"
+	"srsx/test/kit/netns"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/playertest"
 )
 
 // strictPlayers are VLC, GStreamer and Shaka Player beside the last viewer of a show on loopback. They are

@@ -13,10 +13,10 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/clips"
-	"srsx/test/netns"
-	"srsx/test/peertest"
-	"srsx/test/realorigin"
+	"srsx/test/kit/clips"
+	"srsx/test/kit/netns"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/realorigin"
 )
 
 // TestWholeHostsFailInTurn checks the rows of promises.md for hosts. The stream is always on the origin of the host that goes.

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/realorigin"
+	"srsx/test/kit/realorigin"
 )
 
 // promisesPage has the only copy of the table.

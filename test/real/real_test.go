@@ -13,9 +13,9 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/judge"
-	"srsx/test/peertest"
-	"srsx/test/realorigin"
+	"srsx/test/kit/judge"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/realorigin"
 )
 
 var (

@@ -15,8 +15,8 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"srsx/proxy/admin"
-	"srsx/test/playertest"
-	"srsx/test/waittest"
+	"srsx/test/kit/playertest"
+	"srsx/test/kit/waittest"
 )
 
 // TestEdgesAreReplacedInTurn replaces all three edges under keyed viewers in hls.js, Shaka and VLC.

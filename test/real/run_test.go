@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/clips"
-	"srsx/test/realorigin"
+	"srsx/test/kit/clips"
+	"srsx/test/kit/realorigin"
 )
 
 // clipLength outlasts the longest show.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/chromedp/chromedp"
 
-	"srsx/test/peertest"
+	"srsx/test/kit/peertest"
 )
 
 // screen is a player in Chromium beside a viewer of a show. It is promised the same pauses.

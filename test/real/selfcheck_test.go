@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/judge"
+	"srsx/test/kit/judge"
 )
 
 func TestChecksOfInspectionsCanFail(t *testing.T) {

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"srsx/test/clips"
-	"srsx/test/realorigin"
+	"srsx/test/kit/clips"
+	"srsx/test/kit/realorigin"
 )
 
 type protocol string

@@ -9,9 +9,9 @@ import (
 	"strings"
 	"testing"
 
-	"srsx/test/peertest"
-	"srsx/test/realorigin"
-	"srsx/test/waittest"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/realorigin"
+	"srsx/test/kit/waittest"
 )
 
 // site is one origin behind a proxy, an edge in front of that proxy, and a peer with both roles.

@@ -10,9 +10,9 @@ import (
 	"strings"
 	"testing"
 
-	"srsx/test/peertest"
-	"srsx/test/realorigin"
-	"srsx/test/redistest"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/realorigin"
+	"srsx/test/kit/redistest"
 )
 
 // stage holds the running origins and peers of a show.

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/mediatest"
-	"srsx/test/netns"
+	"srsx/test/kit/mediatest"
+	"srsx/test/kit/netns"
 )
 
 // requireFineStatus sends a scanner, wrong keys and viewers of a show that has not begun, until end is called.

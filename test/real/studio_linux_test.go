@@ -17,11 +17,11 @@ import (
 	"time"
 
 	"srsx/proxy/media/describe"
-	"srsx/test/clips"
-	"srsx/test/netns"
-	"srsx/test/peertest"
-	"srsx/test/realorigin"
-	"srsx/test/waittest"
+	"srsx/test/kit/clips"
+	"srsx/test/kit/netns"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/realorigin"
+	"srsx/test/kit/waittest"
 )
 
 // The fixtures of the tests of stream health: a peer and its origin on one host, and ffmpeg as encoder

@@ -11,10 +11,10 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/clips"
-	"srsx/test/judge"
-	"srsx/test/realorigin"
-	"srsx/test/waittest"
+	"srsx/test/kit/clips"
+	"srsx/test/kit/judge"
+	"srsx/test/kit/realorigin"
+	"srsx/test/kit/waittest"
 )
 
 // originsPage has the only copy of the table of what works with which origin.

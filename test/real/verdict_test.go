@@ -12,9 +12,9 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/clips"
-	"srsx/test/judge"
-	"srsx/test/realorigin"
+	"srsx/test/kit/clips"
+	"srsx/test/kit/judge"
+	"srsx/test/kit/realorigin"
 )
 
 // measure is something that a promise limits.

@@ -9,10 +9,10 @@ import (
 	"net/http"
 	"sync/atomic"
 
-	"srsx/test/clips"
-	"srsx/test/judge"
-	"srsx/test/mediatest"
-	"srsx/test/srttest"
+	"srsx/test/kit/clips"
+	"srsx/test/kit/judge"
+	"srsx/test/kit/mediatest"
+	"srsx/test/kit/srttest"
 )
 
 // viewer plays the stream by one protocol, and records each connection.

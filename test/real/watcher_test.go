@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/clips"
-	"srsx/test/judge"
+	"srsx/test/kit/clips"
+	"srsx/test/kit/judge"
 )
 
 // watcher is a viewer of a channel show. It can tell during the show whether media arrives.

@@ -20,7 +20,7 @@ import (
 	"github.com/pion/webrtc/v4/pkg/media"
 	"github.com/pion/webrtc/v4/pkg/media/samplebuilder"
 
-	"srsx/test/clips"
+	"srsx/test/kit/clips"
 )
 
 // iceTimeout is the silence after which a client takes its connection for lost.

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/realorigin"
+	"srsx/test/kit/realorigin"
 )
 
 // terminated returns a show whose encoder ends its WebRTC at the peer. That encoder answers no PLI, and the show

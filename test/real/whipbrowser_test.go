@@ -22,10 +22,10 @@ import (
 
 	"github.com/chromedp/chromedp"
 
-	"srsx/test/browsertest"
-	"srsx/test/judge"
-	"srsx/test/realorigin"
-	"srsx/test/waittest"
+	"srsx/test/kit/judge"
+	"srsx/test/kit/playertest"
+	"srsx/test/kit/realorigin"
+	"srsx/test/kit/waittest"
 )
 
 //go:embed testdata/whip.html
@@ -77,7 +77,7 @@ func publishFromChromium(t *testing.T, url string) {
 	}))
 	t.Cleanup(site.Close)
 
-	page := browsertest.Start(t, chromedp.Flag("allow-loopback-in-peer-connection", true))
+	page := playertest.Chromium(t, chromedp.Flag("allow-loopback-in-peer-connection", true))
 	if err := chromedp.Do(page, chromedp.Navigate(site.URL)); err != nil {
 		t.Fatalf("open the page: %v", err)
 	}

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"srsx/fsm"
-	"srsx/test/waittest"
+	"srsx/test/kit/waittest"
 )
 
 // The leader changes on the way.

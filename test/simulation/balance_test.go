@@ -11,7 +11,7 @@ import (
 
 	"srsx/fsm"
 	"srsx/lb"
-	"srsx/test/waittest"
+	"srsx/test/kit/waittest"
 )
 
 // unevenFleet has 1000 streams with very unequal audiences on 90 origins, and 10 new origins without any.

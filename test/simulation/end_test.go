@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"srsx/fsm"
-	"srsx/test/waittest"
+	"srsx/test/kit/waittest"
 )
 
 // checkHeld requires that every session has a matching placement, hold and publishing flag. The

@@ -18,7 +18,7 @@ import (
 	"srsx/lb"
 	peergroup "srsx/lb/group"
 	"srsx/lb/replicated"
-	"srsx/test/waittest"
+	"srsx/test/kit/waittest"
 )
 
 const (

@@ -14,7 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"srsx/lb"
-	"srsx/test/waittest"
+	"srsx/test/kit/waittest"
 )
 
 var (

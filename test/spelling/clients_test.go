@@ -18,8 +18,8 @@ import (
 
 	gosrt "github.com/datarhei/gosrt"
 
-	"srsx/test/mediatest"
-	"srsx/test/peertest"
+	"srsx/test/kit/mediatest"
+	"srsx/test/kit/peertest"
 )
 
 // A peer lets an address that has shown the key fetch segments without it. So the clients that

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/peertest"
+	"srsx/test/kit/peertest"
 )
 
 const (

@@ -15,9 +15,9 @@ import (
 	"sync"
 	"testing"
 
-	"srsx/test/peertest"
-	"srsx/test/realorigin"
-	"srsx/test/waittest"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/realorigin"
+	"srsx/test/kit/waittest"
 )
 
 // origin is a running product with its live streams. It judges the attempts.

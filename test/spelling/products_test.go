@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"srsx/test/realorigin"
+	"srsx/test/kit/realorigin"
 )
 
 // product is a media server with one configuration.

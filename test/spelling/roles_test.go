@@ -15,7 +15,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy/admin"
-	"srsx/test/peertest"
+	"srsx/test/kit/peertest"
 )
 
 // role is a way to put peers in front of an origin.

@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"srsx/test/peertest"
+	"srsx/test/kit/peertest"
 )
 
 // Requests that one test has open at a time. Most spellings are refused or only wait. Each control

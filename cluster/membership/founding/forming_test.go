@@ -16,7 +16,7 @@ import (
 
 	"srsx/cluster/membership/founding"
 	"srsx/cluster/membership/gossip"
-	"srsx/test/waittest"
+	"srsx/test/kit/waittest"
 )
 
 // node runs the protocol over real gossip. Its log is a value that survives restarts.

@@ -13,7 +13,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"srsx/cluster/membership/gossip"
-	"srsx/test/waittest"
+	"srsx/test/kit/waittest"
 )
 
 func TestTwoClustersThatMeetDoNotMerge(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"srsx/cluster/membership/gossip"
-	"srsx/test/waittest"
+	"srsx/test/kit/waittest"
 )
 
 func TestSplitHealsAfterBothSidesGaveUp(t *testing.T) {

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"srsx/cluster/membership/gossip"
-	"srsx/test/waittest"
+	"srsx/test/kit/waittest"
 )
 
 func TestPeersExchangeMetadata(t *testing.T) {

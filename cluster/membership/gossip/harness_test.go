@@ -19,7 +19,7 @@ import (
 	"go.uber.org/goleak"
 
 	"srsx/cluster/membership/gossip"
-	"srsx/test/waittest"
+	"srsx/test/kit/waittest"
 )
 
 // TestMain checks for leaked goroutines. memberlist's probes outlive Shutdown by seconds.

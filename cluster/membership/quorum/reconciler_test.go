@@ -18,7 +18,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"srsx/cluster/membership/quorum"
-	"srsx/test/waittest"
+	"srsx/test/kit/waittest"
 )
 
 // waitTimeout passes on the fake clock.

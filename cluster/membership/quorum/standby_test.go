@@ -13,7 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"srsx/cluster/membership/quorum"
-	"srsx/test/waittest"
+	"srsx/test/kit/waittest"
 )
 
 // polls records what a reconciler asks for.

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"srsx/cluster/transport/port"
-	"srsx/test/waittest"
+	"srsx/test/kit/waittest"
 )
 
 // authority is a CA that lives as long as a test.

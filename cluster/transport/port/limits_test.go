@@ -12,7 +12,7 @@ import (
 
 	"srsx/cluster/transport/keyring"
 	"srsx/cluster/transport/port"
-	"srsx/test/waittest"
+	"srsx/test/kit/waittest"
 )
 
 func withLimits(limits port.Limits) func(*port.Config) {

@@ -17,8 +17,8 @@ import (
 	"github.com/google/uuid"
 
 	"srsx/cluster/transport/port"
-	"srsx/test/proxytest"
-	"srsx/test/waittest"
+	"srsx/test/kit/proxytest"
+	"srsx/test/kit/waittest"
 )
 
 const childVariable = "SRSX_PORT_TEST_CHILD"

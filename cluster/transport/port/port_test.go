@@ -18,7 +18,7 @@ import (
 
 	"srsx/cluster/transport/keyring"
 	"srsx/cluster/transport/port"
-	"srsx/test/waittest"
+	"srsx/test/kit/waittest"
 )
 
 const waitTimeout = 10 * time.Second // generous, for a loaded machine

@@ -14,7 +14,7 @@ import (
 
 	"srsx/cluster/transport/keyring"
 	"srsx/cluster/transport/port"
-	"srsx/test/waittest"
+	"srsx/test/kit/waittest"
 )
 
 // counter is a state machine that counts what was applied.

@@ -19,8 +19,8 @@ import (
 	"srsx/cluster/transport/keyring"
 	"srsx/cluster/transport/port"
 	"srsx/cluster/transport/rpc"
-	"srsx/test/proxytest"
-	"srsx/test/waittest"
+	"srsx/test/kit/proxytest"
+	"srsx/test/kit/waittest"
 )
 
 func TestMain(m *testing.M) { proxytest.VerifyMain(m) }

@@ -15,9 +15,9 @@ import (
 
 	"srsx/cluster/transport/keyring"
 	"srsx/proxy/transport/hop"
-	"srsx/test/agenttest"
-	"srsx/test/mediatest"
-	"srsx/test/origintest"
+	"srsx/test/kit/agenttest"
+	"srsx/test/kit/mediatest"
+	"srsx/test/kit/origintest"
 )
 
 // Behind the PROXY protocol, the client's address counts, not the load balancer's.

@@ -10,10 +10,10 @@ import (
 	"testing"
 
 	"srsx/cmd/srsx/command"
-	"srsx/test/agenttest"
-	"srsx/test/mediatest"
-	"srsx/test/proxytest"
-	"srsx/test/srttest"
+	"srsx/test/kit/agenttest"
+	"srsx/test/kit/mediatest"
+	"srsx/test/kit/proxytest"
+	"srsx/test/kit/srttest"
 )
 
 func TestMain(m *testing.M) { proxytest.VerifyMain(m, srttest.LeftBehind()) }

@@ -6,10 +6,10 @@ import (
 	"strings"
 	"testing"
 
-	"srsx/test/agenttest"
-	"srsx/test/origintest"
-	"srsx/test/redistest"
-	"srsx/test/waittest"
+	"srsx/test/kit/agenttest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/redistest"
+	"srsx/test/kit/waittest"
 )
 
 func TestDoctorWarnsOfTwoPeersFromOneFounder(t *testing.T) {

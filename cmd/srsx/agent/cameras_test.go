@@ -13,11 +13,11 @@ import (
 
 	"srsx/cmd/srsx/command"
 	"srsx/proxy/admin"
-	"srsx/test/agenttest"
-	"srsx/test/cameratest"
-	"srsx/test/mediatest"
-	"srsx/test/origintest"
-	"srsx/test/waittest"
+	"srsx/test/kit/agenttest"
+	"srsx/test/kit/cameratest"
+	"srsx/test/kit/mediatest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/waittest"
 )
 
 const allowCameras = "channel-allow: 127.0.0.1\n"

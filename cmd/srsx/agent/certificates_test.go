@@ -9,22 +9,22 @@ import (
 	"testing"
 
 	"srsx/cmd/srsx/command"
-	"srsx/test/agenttest"
-	"srsx/test/certtest"
-	"srsx/test/mediatest"
-	"srsx/test/origintest"
+	"srsx/test/kit/agenttest"
+	"srsx/test/kit/mediatest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/tlstest"
 )
 
 // tlsPeer is a peer with a certificate for media.example.com and 127.0.0.1.
 type tlsPeer struct {
 	*agenttest.Peer
-	ca   *certtest.CA
+	ca   *tlstest.CA
 	file string
 }
 
 func startTLSPeer(t *testing.T, flags ...string) tlsPeer {
 	t.Helper()
-	ca := certtest.NewCA(t)
+	ca := tlstest.NewCA(t)
 	file := filepath.Join(t.TempDir(), "cert.pem")
 	ca.Issue(t, file, "media.example.com", "127.0.0.1")
 	return tlsPeer{agenttest.Start(t, agenttest.Options{Flags: append([]string{"-cert", file}, flags...)}), ca, file}
@@ -96,7 +96,7 @@ func TestEveryListenerAcceptsTLSAndPlain(t *testing.T) {
 // An edge writes directly to plain sockets, and must not do so under TLS.
 func TestEdgeServesEncryptedPlayers(t *testing.T) {
 	t.Parallel()
-	ca := certtest.NewCA(t)
+	ca := tlstest.NewCA(t)
 	file := filepath.Join(t.TempDir(), "cert.pem")
 	ca.Issue(t, file, "media.example.com")
 	o := origintest.Start(t, origintest.Config{})
@@ -169,7 +169,7 @@ func TestCommandsSpeakHTTPS(t *testing.T) {
 
 func TestClientCertificateErrors(t *testing.T) {
 	t.Parallel()
-	ca := certtest.NewCA(t)
+	ca := tlstest.NewCA(t)
 	file := filepath.Join(t.TempDir(), "cert.pem")
 	ca.Issue(t, file, "media.example.com")
 	for line, want := range map[string]string{

@@ -5,9 +5,9 @@ import (
 	"testing"
 
 	"srsx/proxy/admin"
-	"srsx/test/agenttest"
-	"srsx/test/origintest"
-	"srsx/test/waittest"
+	"srsx/test/kit/agenttest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/waittest"
 )
 
 func TestChannelLogsInAndOutlastsAReloadToOnDemand(t *testing.T) {

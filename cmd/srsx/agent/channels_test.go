@@ -15,10 +15,10 @@ import (
 
 	"srsx/cmd/srsx/command"
 	"srsx/proxy/admin"
-	"srsx/test/agenttest"
-	"srsx/test/mediatest"
-	"srsx/test/origintest"
-	"srsx/test/waittest"
+	"srsx/test/kit/agenttest"
+	"srsx/test/kit/mediatest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/waittest"
 )
 
 // With its input_timeout, a stall of the machine causes no switch.

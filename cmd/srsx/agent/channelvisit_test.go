@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"srsx/test/agenttest"
-	"srsx/test/origintest"
+	"srsx/test/kit/agenttest"
+	"srsx/test/kit/origintest"
 )
 
 func TestChannelOnDemandHidesAnEarlierVisit(t *testing.T) {

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"srsx/test/agenttest"
-	"srsx/test/waittest"
+	"srsx/test/kit/agenttest"
+	"srsx/test/kit/waittest"
 )
 
 func TestClusterMemberWarnsWhenStartedAlone(t *testing.T) {

@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/agenttest"
-	"srsx/test/mediatest"
-	"srsx/test/origintest"
+	"srsx/test/kit/agenttest"
+	"srsx/test/kit/mediatest"
+	"srsx/test/kit/origintest"
 )
 
 func TestViewersAreToldOfAnotherCodec(t *testing.T) {

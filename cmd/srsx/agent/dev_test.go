@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"srsx/cmd/srsx/command"
-	"srsx/test/agenttest"
-	"srsx/test/waittest"
+	"srsx/test/kit/agenttest"
+	"srsx/test/kit/waittest"
 )
 
 func TestCtrlCEndsDevWithoutGrace(t *testing.T) {

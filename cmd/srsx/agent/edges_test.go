@@ -13,10 +13,10 @@ import (
 	"syscall"
 	"testing"
 
-	"srsx/test/agenttest"
-	"srsx/test/certtest"
-	"srsx/test/origintest"
-	"srsx/test/waittest"
+	"srsx/test/kit/agenttest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/tlstest"
+	"srsx/test/kit/waittest"
 )
 
 // runWithNotes requires that a command succeeds, and returns its output without its notes and warnings.
@@ -101,7 +101,7 @@ func TestEdgeIsAddedDrainedAndRemovedByCommands(t *testing.T) {
 func TestEdgeWithAWrongCertificateGetsNoViewers(t *testing.T) {
 	t.Parallel()
 	proxy := agenttest.Start(t, agenttest.Options{})
-	ca := certtest.NewCA(t)
+	ca := tlstest.NewCA(t)
 	file := filepath.Join(t.TempDir(), "site.pem")
 
 	ca.Issue(t, file, "other.example")

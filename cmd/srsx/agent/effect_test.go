@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"srsx/cmd/srsx/command"
-	"srsx/test/agenttest"
-	"srsx/test/origintest"
+	"srsx/test/kit/agenttest"
+	"srsx/test/kit/origintest"
 )
 
 const paidRules = "access: {play: [{match: [paid/*], keys: [k1]}, {allow: all}]}"

@@ -10,10 +10,10 @@ import (
 	"testing"
 
 	"srsx/proxy/admin/doctor"
-	"srsx/test/agenttest"
-	"srsx/test/mediatest"
-	"srsx/test/origintest"
-	"srsx/test/waittest"
+	"srsx/test/kit/agenttest"
+	"srsx/test/kit/mediatest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/waittest"
 )
 
 // warningsOf returns the texts of a check's warnings. Each must have a next step.

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"srsx/cmd/srsx/command"
-	"srsx/test/agenttest"
+	"srsx/test/kit/agenttest"
 )
 
 func TestRestoreAsksBeforeItMixesFleets(t *testing.T) {

@@ -5,8 +5,8 @@ package agent_test
 import (
 	"testing"
 
-	"srsx/test/rtctest"
-	"srsx/test/srttest"
+	"srsx/test/kit/rtctest"
+	"srsx/test/kit/srttest"
 )
 
 // SRT and WebRTC give up on a machine that stalls, so this test runs alone.

@@ -25,11 +25,11 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"srsx/test/agenttest"
-	"srsx/test/mediatest"
-	"srsx/test/rtctest"
-	"srsx/test/srttest"
-	"srsx/test/waittest"
+	"srsx/test/kit/agenttest"
+	"srsx/test/kit/mediatest"
+	"srsx/test/kit/rtctest"
+	"srsx/test/kit/srttest"
+	"srsx/test/kit/waittest"
 )
 
 var gateSeeds = flag.Int("gate-seeds", 6, "number of seeds for TestNothingPassesBesideTheGate; 15 have each role with each guard")

@@ -8,9 +8,9 @@ import (
 	"testing"
 
 	"srsx/proxy/admin"
-	"srsx/test/agenttest"
-	"srsx/test/origintest"
-	"srsx/test/waittest"
+	"srsx/test/kit/agenttest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/waittest"
 )
 
 // follow reads a response until it ends, which closes the result.

@@ -16,9 +16,9 @@ import (
 
 	gosrt "github.com/datarhei/gosrt"
 
-	"srsx/test/agenttest"
-	"srsx/test/mediatest"
-	"srsx/test/waittest"
+	"srsx/test/kit/agenttest"
+	"srsx/test/kit/mediatest"
+	"srsx/test/kit/waittest"
 )
 
 const guardCam = "access: {play: [{match: [live/cam, 'paid/*'], keys: [k]}, {allow: all}]}\n"

@@ -12,9 +12,9 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"srsx/test/agenttest"
-	"srsx/test/origintest"
-	"srsx/test/waittest"
+	"srsx/test/kit/agenttest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/waittest"
 )
 
 // hlsOrigin serves live/cam as SRS does: 404 without a segment, and a master playlist for a

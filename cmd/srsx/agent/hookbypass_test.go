@@ -22,9 +22,9 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy/transport/rtmpwire"
-	"srsx/test/agenttest"
-	"srsx/test/mediatest"
-	"srsx/test/origintest"
+	"srsx/test/kit/agenttest"
+	"srsx/test/kit/mediatest"
+	"srsx/test/kit/origintest"
 )
 
 // hookedPeer has hooks that only allow playing live/cam with pass=yes and publishing live/mine. Its

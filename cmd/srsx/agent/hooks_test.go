@@ -12,10 +12,10 @@ import (
 
 	"github.com/datarhei/gosrt/packet"
 
-	"srsx/test/agenttest"
-	"srsx/test/origintest"
-	"srsx/test/srttest"
-	"srsx/test/waittest"
+	"srsx/test/kit/agenttest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/srttest"
+	"srsx/test/kit/waittest"
 )
 
 // hookServer admits clients with ?pass=yes and counts its calls.

@@ -9,9 +9,9 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"srsx/test/agenttest"
-	"srsx/test/origintest"
-	"srsx/test/waittest"
+	"srsx/test/kit/agenttest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/waittest"
 )
 
 func TestOriginListShowsKindAndVersion(t *testing.T) {

@@ -16,9 +16,9 @@ import (
 	"strings"
 	"testing"
 
-	"srsx/test/agenttest"
-	"srsx/test/mediatest"
-	"srsx/test/waittest"
+	"srsx/test/kit/agenttest"
+	"srsx/test/kit/mediatest"
+	"srsx/test/kit/waittest"
 )
 
 // startWithPlaylist starts a peer whose origin has every segment of live/cam, but lists only those up to

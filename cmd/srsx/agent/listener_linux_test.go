@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"srsx/cmd/srsx/command"
-	"srsx/test/agenttest"
+	"srsx/test/kit/agenttest"
 )
 
 // A peer that cannot accept must exit, even with open sessions.

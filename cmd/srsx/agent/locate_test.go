@@ -11,9 +11,9 @@ import (
 	"testing"
 
 	"srsx/proxy/admin"
-	"srsx/test/agenttest"
-	"srsx/test/origintest"
-	"srsx/test/waittest"
+	"srsx/test/kit/agenttest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/waittest"
 )
 
 // askAsViewer follows no redirect. header has names and values in turn. into may be nil.

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"srsx/test/agenttest"
+	"srsx/test/kit/agenttest"
 )
 
 func TestUnusedLocksEndOnlyWhereARuleKeepsTheStreamClosed(t *testing.T) {

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"srsx/test/agenttest"
-	"srsx/test/origintest"
+	"srsx/test/kit/agenttest"
+	"srsx/test/kit/origintest"
 )
 
 // Each secret is typed where the name of an edge belongs, and the peer logs that request.

@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/agenttest"
-	"srsx/test/origintest"
-	"srsx/test/waittest"
+	"srsx/test/kit/agenttest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/waittest"
 )
 
 func TestMetricsTrackActivity(t *testing.T) {

@@ -4,8 +4,8 @@ import (
 	"net/http"
 	"testing"
 
-	"srsx/test/agenttest"
-	"srsx/test/origintest"
+	"srsx/test/kit/agenttest"
+	"srsx/test/kit/origintest"
 )
 
 func TestHooksAreAskedOnceAboutOrdinaryNames(t *testing.T) {

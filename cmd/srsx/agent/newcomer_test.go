@@ -12,11 +12,11 @@ import (
 	"testing"
 
 	"srsx/cmd/srsx/command"
-	"srsx/test/agenttest"
-	"srsx/test/certtest"
-	"srsx/test/origintest"
-	"srsx/test/peertest"
-	"srsx/test/waittest"
+	"srsx/test/kit/agenttest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/tlstest"
+	"srsx/test/kit/waittest"
 )
 
 func TestJoinNamesARefusedConnectionWhileItRetries(t *testing.T) {
@@ -113,7 +113,7 @@ func TestMembersCountsThePeersOwnStreams(t *testing.T) {
 
 func TestSignedAddressesUseTheCertificate(t *testing.T) {
 	t.Parallel()
-	ca := certtest.NewCA(t)
+	ca := tlstest.NewCA(t)
 	file := filepath.Join(t.TempDir(), "cert.pem")
 	ca.Issue(t, file, "*.example.com", "media.example.com")
 	p := agenttest.Start(t, agenttest.Options{Flags: []string{"-cert", file}, Config: "access: {play: [{secrets: [0123456789abcdef]}]}"})

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"srsx/proxy/panics"
-	"srsx/test/agenttest"
+	"srsx/test/kit/agenttest"
 )
 
 // The count and the log belong to the process, so this test is not parallel.

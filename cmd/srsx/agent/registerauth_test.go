@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"srsx/test/agenttest"
+	"srsx/test/kit/agenttest"
 )
 
 const srsToken = "s3cr3t/+=" // as in base64

@@ -8,10 +8,10 @@ import (
 
 	"srsx/cmd/srsx/command"
 	"srsx/proxy"
-	"srsx/test/agenttest"
-	"srsx/test/origintest"
-	"srsx/test/peertest"
-	"srsx/test/waittest"
+	"srsx/test/kit/agenttest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/waittest"
 )
 
 func staticOrigin(o *origintest.Origin, id, more string) string {

@@ -4,8 +4,8 @@ import (
 	"syscall"
 	"testing"
 
-	"srsx/test/agenttest"
-	"srsx/test/origintest"
+	"srsx/test/kit/agenttest"
+	"srsx/test/kit/origintest"
 )
 
 // Each run has other ports, so only the first one gets heartbeats.

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"testing"
 
-	"srsx/test/agenttest"
-	"srsx/test/origintest"
-	"srsx/test/proxytest"
+	"srsx/test/kit/agenttest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/proxytest"
 )
 
 func TestMangledKeyBecomesNoName(t *testing.T) {

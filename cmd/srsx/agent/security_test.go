@@ -15,15 +15,15 @@ import (
 
 	"srsx/cluster/transport/keyring"
 	"srsx/cmd/srsx/command"
-	"srsx/test/agenttest"
-	"srsx/test/certtest"
-	"srsx/test/waittest"
+	"srsx/test/kit/agenttest"
+	"srsx/test/kit/tlstest"
+	"srsx/test/kit/waittest"
 )
 
 // The peer follows the hardening list in docs/reference/security.md.
 func TestAHardenedPeerIsClosed(t *testing.T) {
 	t.Parallel()
-	ca := certtest.NewCA(t)
+	ca := tlstest.NewCA(t)
 	cert := filepath.Join(t.TempDir(), "cert.pem")
 	ca.Issue(t, cert, "127.0.0.1")
 	secret := func(text string) string { return "@" + agenttest.WriteFile(t, text) }

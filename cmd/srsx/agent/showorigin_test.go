@@ -7,7 +7,7 @@ import (
 	"strings"
 	"sync"
 
-	"srsx/test/origintest"
+	"srsx/test/kit/origintest"
 )
 
 // showOrigin writes the HLS and DASH files of live/room as SRS does: they stay after the publisher has left, and the

@@ -23,9 +23,9 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"srsx/test/agenttest"
-	"srsx/test/origintest"
-	"srsx/test/waittest"
+	"srsx/test/kit/agenttest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/waittest"
 )
 
 var showSeeds = flag.Int("show-seeds", 6, "number of seeds for TestNoViewerGetsAnotherShow")

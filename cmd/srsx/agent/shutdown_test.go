@@ -15,11 +15,11 @@ import (
 	"srsx/cmd/srsx/command"
 	"srsx/cmd/srsx/config"
 	"srsx/proxy"
-	"srsx/test/agenttest"
-	"srsx/test/mediatest"
-	"srsx/test/origintest"
-	"srsx/test/proxytest"
-	"srsx/test/waittest"
+	"srsx/test/kit/agenttest"
+	"srsx/test/kit/mediatest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/proxytest"
+	"srsx/test/kit/waittest"
 )
 
 // withEncoder is a peer with one origin, o1, and an encoder at live/one.

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"srsx/test/agenttest"
-	"srsx/test/origintest"
+	"srsx/test/kit/agenttest"
+	"srsx/test/kit/origintest"
 )
 
 func TestSRSAPIIsServedOnTheAPIPort(t *testing.T) {

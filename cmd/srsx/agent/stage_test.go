@@ -12,11 +12,11 @@ import (
 	"time"
 
 	"srsx/lb/jobs"
-	"srsx/test/agenttest"
-	"srsx/test/mediatest"
-	"srsx/test/origintest"
-	"srsx/test/rtctest"
-	"srsx/test/srttest"
+	"srsx/test/kit/agenttest"
+	"srsx/test/kit/mediatest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/rtctest"
+	"srsx/test/kit/srttest"
 )
 
 // stage is an origin for all protocols. As SRS does, it keeps its viewers connected from one show to the next. All

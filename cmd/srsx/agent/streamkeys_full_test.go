@@ -10,10 +10,10 @@ import (
 	"strings"
 	"testing"
 
-	"srsx/test/agenttest"
-	"srsx/test/origintest"
-	"srsx/test/proxytest"
-	"srsx/test/waittest"
+	"srsx/test/kit/agenttest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/proxytest"
+	"srsx/test/kit/waittest"
 )
 
 func TestStreamKeyStandsForItsStreamAndStaysSecret(t *testing.T) {

@@ -16,12 +16,12 @@ import (
 
 	"srsx/cmd/srsx/command"
 	"srsx/proxy/admin/doctor"
-	"srsx/test/agenttest"
-	"srsx/test/certtest"
-	"srsx/test/origintest"
-	"srsx/test/peertest"
-	"srsx/test/rtctest"
-	"srsx/test/waittest"
+	"srsx/test/kit/agenttest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/rtctest"
+	"srsx/test/kit/tlstest"
+	"srsx/test/kit/waittest"
 )
 
 // These tests are about what a peer needs to stand in for a server that already has clients.
@@ -76,7 +76,7 @@ func newClient(t *testing.T, trust *tls.Config) *http.Client {
 func TestListenersHaveSeveralPortsAndTheAPISharesOne(t *testing.T) {
 	t.Parallel()
 
-	ca := certtest.NewCA(t)
+	ca := tlstest.NewCA(t)
 	cert := filepath.Join(t.TempDir(), "cert.pem")
 	ca.Issue(t, cert, "media.example.com")
 

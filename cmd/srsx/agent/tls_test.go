@@ -11,10 +11,10 @@ import (
 	"strings"
 	"testing"
 
-	"srsx/test/agenttest"
-	"srsx/test/origintest"
-	"srsx/test/peertest"
-	"srsx/test/waittest"
+	"srsx/test/kit/agenttest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/waittest"
 )
 
 func TestViewerResumesAtAnotherPeerOfTheCluster(t *testing.T) {

@@ -10,11 +10,11 @@ import (
 	"testing"
 
 	"srsx/cmd/srsx/command"
-	"srsx/test/agenttest"
-	"srsx/test/origintest"
-	"srsx/test/rtctest"
-	"srsx/test/srttest"
-	"srsx/test/waittest"
+	"srsx/test/kit/agenttest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/rtctest"
+	"srsx/test/kit/srttest"
+	"srsx/test/kit/waittest"
 )
 
 // span is the OTLP JSON form of a span.

@@ -6,11 +6,11 @@ import (
 	"syscall"
 	"testing"
 
-	"srsx/test/agenttest"
-	"srsx/test/origintest"
-	"srsx/test/rtctest"
-	"srsx/test/srttest"
-	"srsx/test/waittest"
+	"srsx/test/kit/agenttest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/rtctest"
+	"srsx/test/kit/srttest"
+	"srsx/test/kit/waittest"
 )
 
 // edgeBeforeTwo starts an edge that prefers the first of two proxies.

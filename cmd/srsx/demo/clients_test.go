@@ -5,8 +5,8 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"srsx/test/mediatest"
-	"srsx/test/waittest"
+	"srsx/test/kit/mediatest"
+	"srsx/test/kit/waittest"
 )
 
 // viewer counts the pictures of one connection. It never reconnects.

@@ -10,9 +10,9 @@ import (
 	"syscall"
 	"testing"
 
-	"srsx/test/mediatest"
-	"srsx/test/peertest"
-	"srsx/test/waittest"
+	"srsx/test/kit/mediatest"
+	"srsx/test/kit/peertest"
+	"srsx/test/kit/waittest"
 )
 
 func TestClusterOutlivesADrainAnOriginAndTheLeader(t *testing.T) {

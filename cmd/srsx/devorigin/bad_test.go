@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"srsx/proxy/transport/rtmpwire"
-	"srsx/test/mediatest"
-	"srsx/test/proxytest"
-	"srsx/test/waittest"
+	"srsx/test/kit/mediatest"
+	"srsx/test/kit/proxytest"
+	"srsx/test/kit/waittest"
 )
 
 // shortTimeouts sets timeouts that a good client still meets on a busy machine.

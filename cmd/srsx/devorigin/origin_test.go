@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"srsx/proxy/edge"
-	"srsx/test/mediatest"
-	"srsx/test/proxytest"
-	"srsx/test/waittest"
+	"srsx/test/kit/mediatest"
+	"srsx/test/kit/proxytest"
+	"srsx/test/kit/waittest"
 )
 
 func TestMain(m *testing.M) { proxytest.VerifyMain(m) }

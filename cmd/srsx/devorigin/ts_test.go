@@ -14,8 +14,8 @@ import (
 	"github.com/bluenviron/mediacommon/v2/pkg/formats/mpegts/codecs"
 
 	"srsx/proxy/edge"
-	"srsx/test/mediatest"
-	"srsx/test/waittest"
+	"srsx/test/kit/mediatest"
+	"srsx/test/kit/waittest"
 )
 
 const packet = 188 // bytes of MPEG-TS

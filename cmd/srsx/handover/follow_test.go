@@ -9,8 +9,8 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
-	"srsx/test/routertest"
-	"srsx/test/waittest"
+	"srsx/test/kit/routertest"
+	"srsx/test/kit/waittest"
 )
 
 func TestOldSessionFollowsItsStream(t *testing.T) {

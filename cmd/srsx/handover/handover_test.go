@@ -23,9 +23,9 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/origin/health"
 	"srsx/proxy/session/routing"
-	"srsx/test/proxytest"
-	"srsx/test/routertest"
-	"srsx/test/waittest"
+	"srsx/test/kit/proxytest"
+	"srsx/test/kit/routertest"
+	"srsx/test/kit/waittest"
 )
 
 func TestMain(m *testing.M) { proxytest.VerifyMain(m) }

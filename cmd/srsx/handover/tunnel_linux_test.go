@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"srsx/proxy/transport/datagram"
-	"srsx/test/proxytest"
+	"srsx/test/kit/proxytest"
 )
 
 // Three processes own a port one after another, and each keeps serving its own flow.

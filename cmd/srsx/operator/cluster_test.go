@@ -11,7 +11,7 @@ import (
 
 	"srsx/cluster/transport/keyring"
 	"srsx/cmd/srsx/command"
-	"srsx/test/agenttest"
+	"srsx/test/kit/agenttest"
 )
 
 func TestKeygenOutputIsAValidKey(t *testing.T) {

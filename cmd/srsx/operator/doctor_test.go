@@ -17,9 +17,9 @@ import (
 
 	"srsx/cmd/srsx/command"
 	"srsx/cmd/srsx/config"
-	"srsx/test/agenttest"
-	"srsx/test/origintest"
-	"srsx/test/waittest"
+	"srsx/test/kit/agenttest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/waittest"
 )
 
 // unpack returns the files of a debug bundle by name.

@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"srsx/cmd/srsx/command"
-	"srsx/test/agenttest"
-	"srsx/test/mediatest"
-	"srsx/test/origintest"
-	"srsx/test/waittest"
+	"srsx/test/kit/agenttest"
+	"srsx/test/kit/mediatest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/waittest"
 )
 
 // publishAt publishes live/name straight to an origin.

@@ -5,8 +5,8 @@ package operator_test
 import (
 	"testing"
 
-	"srsx/test/agenttest"
-	"srsx/test/redistest"
+	"srsx/test/kit/agenttest"
+	"srsx/test/kit/redistest"
 )
 
 func TestDebugBundleShowsAFailingJob(t *testing.T) {

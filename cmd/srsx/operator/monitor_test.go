@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"srsx/cmd/srsx/command"
-	"srsx/test/agenttest"
-	"srsx/test/origintest"
-	"srsx/test/waittest"
+	"srsx/test/kit/agenttest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/waittest"
 )
 
 func TestWatchFollowsLive(t *testing.T) {

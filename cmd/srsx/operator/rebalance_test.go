@@ -8,10 +8,10 @@ import (
 	"testing"
 
 	"srsx/proxy/admin"
-	"srsx/test/agenttest"
-	"srsx/test/mediatest"
-	"srsx/test/origintest"
-	"srsx/test/waittest"
+	"srsx/test/kit/agenttest"
+	"srsx/test/kit/mediatest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/waittest"
 )
 
 func requireIn(t *testing.T, text string, parts ...string) {

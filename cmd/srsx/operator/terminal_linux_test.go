@@ -12,8 +12,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"srsx/cmd/srsx/command"
-	"srsx/test/agenttest"
-	"srsx/test/waittest"
+	"srsx/test/kit/agenttest"
+	"srsx/test/kit/waittest"
 )
 
 func TestMonitorClearsATerminal(t *testing.T) {

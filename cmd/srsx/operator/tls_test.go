@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"srsx/cmd/srsx/command"
-	"srsx/test/agenttest"
+	"srsx/test/kit/agenttest"
 )
 
 // mustCreate runs a create command and returns its one line of output.

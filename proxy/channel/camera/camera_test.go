@@ -20,7 +20,7 @@ import (
 
 	rtpformat "github.com/bluenviron/gortsplib/v5/pkg/format"
 
-	"srsx/test/cameratest"
+	"srsx/test/kit/cameratest"
 )
 
 func play(t *testing.T, client *Client, address string) (*Source, error) {

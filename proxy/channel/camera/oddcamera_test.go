@@ -21,7 +21,7 @@ import (
 	"github.com/pion/srtp/v3"
 
 	"srsx/proxy/media/aac"
-	"srsx/test/clips"
+	"srsx/test/kit/clips"
 )
 
 const (

@@ -17,8 +17,8 @@ import (
 
 	"srsx/proxy/media/codec"
 	"srsx/proxy/media/tag"
-	"srsx/test/cameratest"
-	"srsx/test/clips"
+	"srsx/test/kit/cameratest"
+	"srsx/test/kit/clips"
 )
 
 func TestPicturesOfTwoServersDecodeAsTheOriginal(t *testing.T) {

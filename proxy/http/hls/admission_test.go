@@ -11,9 +11,9 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/http/httpstream"
-	"srsx/test/origintest"
-	"srsx/test/playtest"
-	"srsx/test/waittest"
+	"srsx/test/kit/httpporttest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/waittest"
 )
 
 // withHook answers as SRS does, whose hook refuses the token "bad".
@@ -22,16 +22,16 @@ func withHook(w http.ResponseWriter, r *http.Request) {
 	case r.URL.Query().Get("token") == "bad":
 		panic(http.ErrAbortHandler)
 	case r.URL.Query().Has("hls_ctx"):
-		playtest.Playlist(playtest.Listing("s-0.ts"))(w, r)
+		httpporttest.Playlist(httpporttest.Listing("s-0.ts"))(w, r)
 	default:
-		playtest.Playlist("#EXTM3U\n#EXT-X-STREAM-INF:BANDWIDTH=1\n/live/s.m3u8?hls_ctx=c\n")(w, r)
+		httpporttest.Playlist("#EXTM3U\n#EXT-X-STREAM-INF:BANDWIDTH=1\n/live/s.m3u8?hls_ctx=c\n")(w, r)
 	}
 }
 
 func TestViewerThatTheOriginsHookRefusesGets403(t *testing.T) {
 	t.Parallel()
 
-	playtest.InEachRole(t, withHook, nil, func(t *testing.T, p *playtest.Peer) {
+	httpporttest.InEachRole(t, withHook, nil, func(t *testing.T, p *httpporttest.Peer) {
 		t.Helper()
 
 		if reply, body := p.Do(t, http.MethodGet, "/live/s.m3u8?token=bad"); reply.StatusCode != http.StatusForbidden {
@@ -62,9 +62,9 @@ func (o *admitOnce) Open(ctx context.Context, r proxy.Request) (proxy.Session, e
 func TestViewerOfAnEdgeStaysAdmittedWithoutItsSession(t *testing.T) {
 	t.Parallel()
 
-	origin := origintest.Start(t, origintest.Config{Script: playtest.Answer(withHook)})
-	p := playtest.StartWith(t, playtest.Setup{Origins: []*origintest.Origin{origin}, Change: func(c *httpstream.Config) {
-		playtest.Caching(c)
+	origin := origintest.Start(t, origintest.Config{Script: httpporttest.Answer(withHook)})
+	p := httpporttest.StartWith(t, httpporttest.Setup{Origins: []*origintest.Origin{origin}, Change: func(c *httpstream.Config) {
+		httpporttest.Caching(c)
 		c.Opener = &admitOnce{Opener: c.Opener}
 		c.Guarded = func() bool { return true }
 	}})
@@ -107,8 +107,8 @@ func (o *heldOpener) Open(ctx context.Context, r proxy.Request) (proxy.Session, 
 func TestLastPlaylistIsNotForAViewerThatCouldNotBeChecked(t *testing.T) {
 	t.Parallel()
 	opener := &heldOpener{}
-	origin := origintest.Start(t, origintest.Config{Script: playtest.Answer(playtest.Playlist(playtest.Listing("s-1.ts")))})
-	p := playtest.StartWith(t, playtest.Setup{Origins: []*origintest.Origin{origin}, Change: func(c *httpstream.Config) {
+	origin := origintest.Start(t, origintest.Config{Script: httpporttest.Answer(httpporttest.Playlist(httpporttest.Listing("s-1.ts")))})
+	p := httpporttest.StartWith(t, httpporttest.Setup{Origins: []*origintest.Origin{origin}, Change: func(c *httpstream.Config) {
 		opener.Opener = c.Opener
 		c.Opener = opener
 		c.HoldTime = time.Hour

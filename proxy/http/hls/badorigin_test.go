@@ -10,15 +10,15 @@ import (
 	"sync"
 	"testing"
 
-	"srsx/test/origintest"
-	"srsx/test/playtest"
-	"srsx/test/proxytest"
+	"srsx/test/kit/httpporttest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/proxytest"
 )
 
 func TestHostilePlaylistsEnd(t *testing.T) {
 	const broken = -1
 	comment := "#" + strings.Repeat("x", 98) + "\n"
-	var peers []*playtest.Peer
+	var peers []*httpporttest.Peer
 	var cases []func()
 	for name, c := range map[string]struct {
 		playlist string
@@ -35,7 +35,7 @@ func TestHostilePlaylistsEnd(t *testing.T) {
 		"zeros":                    {strings.Repeat("\x00", 1<<20), false, 502},
 	} {
 		body := "#EXTM3U\n" + c.playlist
-		p := playtest.Start(t, playtest.Answer(func(w http.ResponseWriter, _ *http.Request) {
+		p := httpporttest.Start(t, httpporttest.Answer(func(w http.ResponseWriter, _ *http.Request) {
 			if c.length {
 				w.Header().Set("Content-Length", strconv.Itoa(len(body)))
 			}
@@ -54,7 +54,7 @@ func TestHostilePlaylistsEnd(t *testing.T) {
 			}
 		})
 	}
-	playtest.RunWithoutLeaks(t, peers, cases)
+	httpporttest.RunWithoutLeaks(t, peers, cases)
 }
 
 func manyFolders(n int) string {
@@ -69,8 +69,8 @@ func manyFolders(n int) string {
 func TestManyViewersOfAHostilePlaylistTakeLittleMemory(t *testing.T) {
 	const viewers, each = 30, 512 << 10 // bytes: sockets and goroutines on both sides included
 	hostile := append([]byte("#EXTM3U\n"), bytes.Repeat([]byte("a\n"), (4<<20-100)/2)...)
-	origin := origintest.Start(t, origintest.Config{Script: playtest.Answer(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(hostile) })})
-	p := playtest.StartWith(t, playtest.Setup{Origins: []*origintest.Origin{origin}})
+	origin := origintest.Start(t, origintest.Config{Script: httpporttest.Answer(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(hostile) })})
+	p := httpporttest.StartWith(t, httpporttest.Setup{Origins: []*origintest.Origin{origin}})
 	before := proxytest.Measure(t)
 	var bodies []io.ReadCloser
 	for range viewers {

@@ -11,31 +11,31 @@ import (
 	"time"
 
 	"srsx/proxy/http/httpstream"
-	"srsx/test/origintest"
-	"srsx/test/playtest"
-	"srsx/test/waittest"
+	"srsx/test/kit/httpporttest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/waittest"
 )
 
 // smallCache limits a segment to 1 MB.
 func smallCache(c *httpstream.Config) { c.Cache = 4 << 20 }
 
-func startSmall(t *testing.T, script origintest.Script) *playtest.Peer {
+func startSmall(t *testing.T, script origintest.Script) *httpporttest.Peer {
 	t.Helper()
-	return playtest.StartWith(t, playtest.Setup{Origins: []*origintest.Origin{origintest.Start(t, origintest.Config{Script: script})}, Change: smallCache})
+	return httpporttest.StartWith(t, httpporttest.Setup{Origins: []*origintest.Origin{origintest.Start(t, origintest.Config{Script: script})}, Change: smallCache})
 }
 
 func TestSegmentLargerThanTheCachePassesThrough(t *testing.T) {
 	t.Parallel()
 	content := strings.Repeat("0123456789", 500_000)
-	p := startSmall(t, playtest.Answer(func(w http.ResponseWriter, r *http.Request) {
+	p := startSmall(t, httpporttest.Answer(func(w http.ResponseWriter, r *http.Request) {
 		if strings.HasSuffix(r.URL.Path, ".m3u8") {
-			_, _ = io.WriteString(w, playtest.Media)
+			_, _ = io.WriteString(w, httpporttest.Media)
 			return
 		}
 		http.ServeContent(w, r, "s.m4s", time.Time{}, strings.NewReader(content))
 	}))
 	_, playlist := p.Do(t, http.MethodGet, "/live/s.m3u8")
-	segment := "/live/" + playtest.LastLine(playlist)
+	segment := "/live/" + httpporttest.LastLine(playlist)
 	if response, body := p.Do(t, http.MethodGet, segment); body != content || response.Header.Get("X-Cache") != "BYPASS" {
 		t.Errorf("%d bytes, %v; want all %d past the cache", len(body), response.Header, len(content))
 	}
@@ -48,9 +48,9 @@ func TestSegmentLargerThanTheCachePassesThrough(t *testing.T) {
 func TestSegmentThatNeverEndsIsCut(t *testing.T) {
 	t.Parallel()
 	ended := make(chan struct{})
-	p := startSmall(t, playtest.Answer(func(w http.ResponseWriter, r *http.Request) {
+	p := startSmall(t, httpporttest.Answer(func(w http.ResponseWriter, r *http.Request) {
 		if strings.HasSuffix(r.URL.Path, ".m3u8") {
-			_, _ = io.WriteString(w, playtest.Media)
+			_, _ = io.WriteString(w, httpporttest.Media)
 			return
 		}
 		defer close(ended)
@@ -61,7 +61,7 @@ func TestSegmentThatNeverEndsIsCut(t *testing.T) {
 		}
 	}))
 	_, playlist := p.Do(t, http.MethodGet, "/live/s.m3u8")
-	_, body, err := p.Try(t, http.MethodGet, "/live/"+playtest.LastLine(playlist))
+	_, body, err := p.Try(t, http.MethodGet, "/live/"+httpporttest.LastLine(playlist))
 	if err == nil || len(body) < 500_000 || len(body) > 2<<20 {
 		t.Errorf("%d bytes, %v; want about a megabyte and a body that is seen to be broken", len(body), err)
 	}
@@ -72,7 +72,7 @@ func TestSegmentThatNeverEndsIsCut(t *testing.T) {
 func TestPlaylistThatChangesWhileItIsRead(t *testing.T) {
 	t.Parallel()
 	var versions atomic.Int64
-	p := startEdge(t, playtest.Answer(func(w http.ResponseWriter, _ *http.Request) {
+	p := startEdge(t, httpporttest.Answer(func(w http.ResponseWriter, _ *http.Request) {
 		n := versions.Add(1)
 		_, _ = fmt.Fprintf(w, "#EXTM3U\n#EXT-X-TARGETDURATION:1\n#EXT-X-MEDIA-SEQUENCE:%d\n", n)
 		for range 20_000 {
@@ -101,7 +101,7 @@ func TestPlaylistThatChangesWhileItIsRead(t *testing.T) {
 func TestLastPlaylistIsServedDuringAnOutage(t *testing.T) {
 	t.Parallel()
 	var down atomic.Bool
-	p := startEdge(t, playtest.Answer(func(w http.ResponseWriter, _ *http.Request) {
+	p := startEdge(t, httpporttest.Answer(func(w http.ResponseWriter, _ *http.Request) {
 		if down.Load() {
 			panic(http.ErrAbortHandler)
 		}
@@ -131,7 +131,7 @@ func TestLastPlaylistIsServedDuringAnOutage(t *testing.T) {
 func TestPrivateAnswersAreNotShared(t *testing.T) {
 	t.Parallel()
 	var asked atomic.Int64
-	p := startEdge(t, playtest.Answer(func(w http.ResponseWriter, r *http.Request) {
+	p := startEdge(t, httpporttest.Answer(func(w http.ResponseWriter, r *http.Request) {
 		if strings.HasSuffix(r.URL.Path, ".m3u8") {
 			_, _ = io.WriteString(w, "#EXTM3U\n#EXT-X-TARGETDURATION:1\n#EXT-X-KEY:METHOD=AES-128,URI=\"k.key\"\n#EXTINF:1,\ns-1.ts\n")
 			return

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"srsx/proxy/media/describe"
-	"srsx/test/clips"
+	"srsx/test/kit/clips"
 )
 
 func TestSegmentWithOneTrackNamesItsCodec(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"srsx/test/playtest"
+	"srsx/test/kit/httpporttest"
 )
 
 func TestLastPlaylistReplacesOneThatBreaksOff(t *testing.T) {
@@ -15,7 +15,7 @@ func TestLastPlaylistReplacesOneThatBreaksOff(t *testing.T) {
 	const text = "#EXTM3U\n#EXT-X-TARGETDURATION:60\n#EXTINF:2,\ns-1.ts\n"
 
 	var missing atomic.Int64 // bytes
-	p := playtest.Start(t, playtest.Answer(func(w http.ResponseWriter, _ *http.Request) {
+	p := httpporttest.Start(t, httpporttest.Answer(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Length", strconv.Itoa(len(text)))
 		_, _ = io.WriteString(w, text[:len(text)-int(missing.Load())])
 	}))
@@ -23,7 +23,7 @@ func TestLastPlaylistReplacesOneThatBreaksOff(t *testing.T) {
 
 	for _, sent := range []int{0, 3, 20} {
 		missing.Store(int64(len(text) - sent))
-		if got := p.Read(t, "/live/s.m3u8"); len(playtest.URIs(got)) != 1 {
+		if got := p.Read(t, "/live/s.m3u8"); len(httpporttest.URIs(got)) != 1 {
 			t.Errorf("after %d bytes from the origin, got\n%swant the last playlist", sent, got)
 		}
 	}

@@ -13,15 +13,15 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/origintest"
-	"srsx/test/playtest"
-	"srsx/test/waittest"
+	"srsx/test/kit/httpporttest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/waittest"
 )
 
 // startEdge runs a peer that caches, before one origin that behaves as script says.
-func startEdge(t *testing.T, script origintest.Script) *playtest.Peer {
+func startEdge(t *testing.T, script origintest.Script) *httpporttest.Peer {
 	t.Helper()
-	return playtest.StartWith(t, playtest.Setup{Origins: []*origintest.Origin{origintest.Start(t, origintest.Config{Script: script})}, Change: playtest.Caching})
+	return httpporttest.StartWith(t, httpporttest.Setup{Origins: []*origintest.Origin{origintest.Start(t, origintest.Config{Script: script})}, Change: httpporttest.Caching})
 }
 
 // requestCounts counts an origin's requests by path.
@@ -52,7 +52,7 @@ func TestViewersShareOneFetch(t *testing.T) {
 			if strings.Contains(body, "secret") || strings.Contains(body, "hls_ctx") {
 				t.Errorf("playlist reveals a token or context: %q", body)
 			}
-			segment := playtest.LastLine(body)
+			segment := httpporttest.LastLine(body)
 			segments.Store(segment, true)
 			response, body, err = p.Try(t, http.MethodGet, "/live/"+segment)
 			if err != nil || response.StatusCode != http.StatusOK || len(body) != 100*188 {
@@ -95,7 +95,7 @@ func TestEdgeListsItsPulls(t *testing.T) {
 		from := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(viewer)}}
 		p.Client = &http.Client{Transport: &http.Transport{DialContext: from.DialContext, DisableKeepAlives: true}}
 		_, playlist := p.Do(t, http.MethodGet, "/live/s.m3u8")
-		p.Do(t, http.MethodGet, "/live/"+playtest.LastLine(playlist))
+		p.Do(t, http.MethodGet, "/live/"+httpporttest.LastLine(playlist))
 	}
 	pulls := p.Server.HLS.Pulls()
 	if len(pulls) != 1 || pulls[0].Stream.Name != "s" || pulls[0].Viewers != 2 || pulls[0].HitRatio() != 0.5 || pulls[0].Buffer < 100*188 {
@@ -106,12 +106,12 @@ func TestEdgeListsItsPulls(t *testing.T) {
 // Upstream may have refused a viewer's token, not the stream: others are not refused for it.
 func TestRefusalIsForTheTokenThatWasRefused(t *testing.T) {
 	t.Parallel()
-	p := startEdge(t, playtest.Answer(func(w http.ResponseWriter, r *http.Request) {
+	p := startEdge(t, httpporttest.Answer(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Query().Get("token") != "good" {
 			w.WriteHeader(http.StatusForbidden)
 			return
 		}
-		_, _ = io.WriteString(w, playtest.Media)
+		_, _ = io.WriteString(w, httpporttest.Media)
 	}))
 	if response, _ := p.Do(t, http.MethodGet, "/live/s.m3u8?token=bad"); response.StatusCode != http.StatusForbidden {
 		t.Errorf("bad token: status %d", response.StatusCode)
@@ -126,17 +126,17 @@ func TestRefusalIsForTheTokenThatWasRefused(t *testing.T) {
 
 func TestDownstreamCachesGetMaxAgeAndAge(t *testing.T) {
 	t.Parallel()
-	p := startEdge(t, playtest.Answer(func(w http.ResponseWriter, _ *http.Request) {
+	p := startEdge(t, httpporttest.Answer(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Age", "1000")
 		w.Header().Set("Cache-Control", "max-age=5")
-		_, _ = io.WriteString(w, playtest.Media)
+		_, _ = io.WriteString(w, httpporttest.Media)
 	}))
 	response, playlist := p.Do(t, http.MethodGet, "/live/s.m3u8")
 	if got := response.Header.Get("Cache-Control"); got != "max-age=1" {
 		t.Errorf("Cache-Control of a playlist with segments of 2 s = %q; want max-age=1", got)
 	}
 	for _, from := range []string{"MISS", "HIT"} {
-		response, _ = p.Do(t, http.MethodGet, "/live/"+playtest.LastLine(playlist))
+		response, _ = p.Do(t, http.MethodGet, "/live/"+httpporttest.LastLine(playlist))
 		age, err := strconv.Atoi(response.Header.Get("Age"))
 		if got := response.Header; err != nil || age < 1000 || got.Get("Cache-Control") != "max-age=3600, immutable" || got.Get("X-Cache") != from {
 			t.Errorf("header of a segment = %v; want an hour, an age of 1000 s or more, and a %s", got, from)
@@ -147,13 +147,13 @@ func TestDownstreamCachesGetMaxAgeAndAge(t *testing.T) {
 // Each viewer's master playlist carries its own query. Upstream and other viewers do not see it.
 func TestEachViewerHasItsOwnMaster(t *testing.T) {
 	t.Parallel()
-	p := startEdge(t, playtest.Answer(func(w http.ResponseWriter, r *http.Request) {
+	p := startEdge(t, httpporttest.Answer(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/live/s.m3u8" {
 			_, _ = io.WriteString(w, "#EXTM3U\n#EXT-X-MEDIA:TYPE=AUDIO,GROUP-ID=\"a\",NAME=\"en\",URI=\"en.m3u8?v=1\"\n"+
 				"#EXT-X-STREAM-INF:BANDWIDTH=1\nlow.m3u8?v=1\n#EXT-X-STREAM-INF:BANDWIDTH=2\nlow.m3u8?v=2\n")
 			return
 		}
-		_, _ = io.WriteString(w, playtest.Media+"#EXT-X-SAID:"+r.URL.RawQuery+"\n")
+		_, _ = io.WriteString(w, httpporttest.Media+"#EXT-X-SAID:"+r.URL.RawQuery+"\n")
 	}))
 	began := time.Now()
 	for _, token := range []string{"a", "b"} {
@@ -164,7 +164,7 @@ func TestEachViewerHasItsOwnMaster(t *testing.T) {
 		if got := response.Header.Get("Cache-Control"); !strings.Contains(got, "private") {
 			t.Errorf("Cache-Control of a master with a token = %q", got)
 		}
-		if _, body := p.Do(t, http.MethodGet, "/live/"+playtest.LastLine(master)); !strings.HasSuffix(body, "#EXT-X-SAID:v=2\n") {
+		if _, body := p.Do(t, http.MethodGet, "/live/"+httpporttest.LastLine(master)); !strings.HasSuffix(body, "#EXT-X-SAID:v=2\n") {
 			t.Errorf("variant = %q; want that of v=2", body)
 		}
 	}
@@ -177,9 +177,9 @@ func TestEachViewerHasItsOwnMaster(t *testing.T) {
 func TestSegmentIsServedWhileItArrives(t *testing.T) {
 	t.Parallel()
 	more := make(chan string)
-	p := startEdge(t, playtest.Answer(func(w http.ResponseWriter, r *http.Request) {
+	p := startEdge(t, httpporttest.Answer(func(w http.ResponseWriter, r *http.Request) {
 		if strings.HasSuffix(r.URL.Path, ".m3u8") {
-			_, _ = io.WriteString(w, playtest.Media)
+			_, _ = io.WriteString(w, httpporttest.Media)
 			return
 		}
 		for text := range more {
@@ -188,7 +188,7 @@ func TestSegmentIsServedWhileItArrives(t *testing.T) {
 		}
 	}))
 	_, playlist := p.Do(t, http.MethodGet, "/live/s.m3u8")
-	segment := "/live/" + playtest.LastLine(playlist)
+	segment := "/live/" + httpporttest.LastLine(playlist)
 	const viewers = 5
 	var first, watching sync.WaitGroup
 	first.Add(viewers)
@@ -249,7 +249,7 @@ func TestNamesThatDoNotExistCostLittle(t *testing.T) {
 		t.Errorf("1000 names reached upstream %d times in %s", n, time.Since(began))
 	}
 	_, playlist := p.Do(t, http.MethodGet, "/live/s.m3u8")
-	if response, _ := p.Do(t, http.MethodGet, "/live/"+playtest.LastLine(playlist)); response.StatusCode != http.StatusOK {
+	if response, _ := p.Do(t, http.MethodGet, "/live/"+httpporttest.LastLine(playlist)); response.StatusCode != http.StatusOK {
 		t.Errorf("what a playlist names: %d; want it served nevertheless", response.StatusCode)
 	}
 }
@@ -258,9 +258,9 @@ func TestBrokenTransferIsResumed(t *testing.T) {
 	t.Parallel()
 	content := strings.Repeat("0123456789", 50_000)
 	var tries atomic.Int32
-	p := startEdge(t, playtest.Answer(func(w http.ResponseWriter, r *http.Request) {
+	p := startEdge(t, httpporttest.Answer(func(w http.ResponseWriter, r *http.Request) {
 		if strings.HasSuffix(r.URL.Path, ".m3u8") {
-			_, _ = io.WriteString(w, playtest.Media)
+			_, _ = io.WriteString(w, httpporttest.Media)
 			return
 		}
 		from := 0
@@ -278,7 +278,7 @@ func TestBrokenTransferIsResumed(t *testing.T) {
 		panic(http.ErrAbortHandler)
 	}))
 	_, playlist := p.Do(t, http.MethodGet, "/live/s.m3u8")
-	if _, body := p.Do(t, http.MethodGet, "/live/"+playtest.LastLine(playlist)); body != content {
+	if _, body := p.Do(t, http.MethodGet, "/live/"+httpporttest.LastLine(playlist)); body != content {
 		t.Errorf("%d bytes; want all %d as they were", len(body), len(content))
 	}
 	if tries.Load() != 2 {
@@ -290,7 +290,7 @@ func TestBrokenTransferIsResumed(t *testing.T) {
 func TestRestartedStreamGetsNoStaleSegments(t *testing.T) {
 	t.Parallel()
 	var run atomic.Int32
-	p := startEdge(t, playtest.Answer(func(w http.ResponseWriter, r *http.Request) {
+	p := startEdge(t, httpporttest.Answer(func(w http.ResponseWriter, r *http.Request) {
 		if strings.HasSuffix(r.URL.Path, ".m3u8") {
 			first := 10 - 5*run.Load()
 			_, _ = fmt.Fprintf(w, "#EXTM3U\n#EXT-X-TARGETDURATION:1\n#EXT-X-MEDIA-SEQUENCE:%d\n#EXTINF:1,\ns.ts\n", first)
@@ -302,7 +302,7 @@ func TestRestartedStreamGetsNoStaleSegments(t *testing.T) {
 		run.Store(want)
 		waittest.Eventually(t, fmt.Sprintf("the media of run %d", want), func() bool {
 			_, playlist := p.Do(t, http.MethodGet, "/live/s.m3u8")
-			_, body := p.Do(t, http.MethodGet, "/live/"+playtest.LastLine(playlist))
+			_, body := p.Do(t, http.MethodGet, "/live/"+httpporttest.LastLine(playlist))
 			return body == fmt.Sprintf("run %d", want)
 		})
 	}
@@ -313,7 +313,7 @@ func TestUnseenRestartGetsNoStaleSegments(t *testing.T) {
 	t.Parallel()
 
 	var run atomic.Int32
-	p := startEdge(t, playtest.Answer(func(w http.ResponseWriter, r *http.Request) {
+	p := startEdge(t, httpporttest.Answer(func(w http.ResponseWriter, r *http.Request) {
 		if strings.HasSuffix(r.URL.Path, ".m3u8") {
 			_, _ = io.WriteString(w, "#EXTM3U\n#EXT-X-TARGETDURATION:1\n#EXTINF:1,\ns.ts\n")
 			return
@@ -323,7 +323,7 @@ func TestUnseenRestartGetsNoStaleSegments(t *testing.T) {
 	}))
 
 	_, before := p.Do(t, http.MethodGet, "/live/s.m3u8")
-	p.Do(t, http.MethodGet, "/live/"+playtest.LastLine(before))
+	p.Do(t, http.MethodGet, "/live/"+httpporttest.LastLine(before))
 
 	run.Store(1)
 	time.Sleep(3 * time.Second) // three target durations
@@ -333,7 +333,7 @@ func TestUnseenRestartGetsNoStaleSegments(t *testing.T) {
 		t.Errorf("the links are the same, so a CDN would serve the old media:\n%s", after)
 	}
 
-	_, body := p.Do(t, http.MethodGet, "/live/"+playtest.LastLine(after))
+	_, body := p.Do(t, http.MethodGet, "/live/"+httpporttest.LastLine(after))
 	if body != "run 1" {
 		t.Errorf("the segment is %q; want that of run 1", body)
 	}
@@ -343,7 +343,7 @@ func TestUnseenRestartGetsNoStaleSegments(t *testing.T) {
 // Not parallel: the playlist must stay in the cache between the requests.
 func TestRepeatedRequestsHaveTheSameAnswer(t *testing.T) {
 	long := strings.Repeat("0123456789", 30_000)
-	p := startEdge(t, playtest.Answer(func(w http.ResponseWriter, r *http.Request) {
+	p := startEdge(t, httpporttest.Answer(func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case strings.HasSuffix(r.URL.Path, ".m3u8"):
 			_, _ = io.WriteString(w, "#EXTM3U\n#EXT-X-TARGETDURATION:60\n#EXTINF:1,\nshort.ts\n#EXTINF:1,\nlong.ts\n")
@@ -398,7 +398,7 @@ func TestRepeatedRequestsHaveTheSameAnswer(t *testing.T) {
 func TestOtherPagesAndManifestsAreCachedAsTheyAre(t *testing.T) {
 	t.Parallel()
 	const manifest = "<?xml version=\"1.0\"?>\n<MPD>\n<BaseURL>s/</BaseURL>\n</MPD>\n"
-	p := startEdge(t, playtest.Answer(func(w http.ResponseWriter, r *http.Request) {
+	p := startEdge(t, httpporttest.Answer(func(w http.ResponseWriter, r *http.Request) {
 		w.Header()["Content-Type"] = nil
 		if strings.HasSuffix(r.URL.Path, ".m4s") {
 			_, _ = io.WriteString(w, "media")

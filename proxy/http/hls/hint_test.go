@@ -16,8 +16,8 @@ import (
 	"srsx/proxy/http/hls/route"
 	"srsx/proxy/http/httpstream"
 	"srsx/proxy/transport/http1"
-	"srsx/test/origintest"
-	"srsx/test/playtest"
+	"srsx/test/kit/httpporttest"
+	"srsx/test/kit/origintest"
 )
 
 func TestRememberedHintOpensNothingElse(t *testing.T) {
@@ -52,16 +52,16 @@ func TestPlaylistIsSignedWithTheKeyOfItsResponse(t *testing.T) {
 	t.Parallel()
 
 	var fleetKey atomic.Uint32
-	origin := origintest.Start(t, origintest.Config{Script: playtest.Answer(func(w http.ResponseWriter, _ *http.Request) {
+	origin := origintest.Start(t, origintest.Config{Script: httpporttest.Answer(func(w http.ResponseWriter, _ *http.Request) {
 		fleetKey.Store(1)
 		_, _ = w.Write([]byte("#EXTM3U\n#EXT-X-TARGETDURATION:2\n#EXTINF:2,\ns-0.ts\n"))
 	})})
-	p := playtest.StartWith(t, playtest.Setup{Origins: []*origintest.Origin{origin}, Change: func(c *httpstream.Config) {
+	p := httpporttest.StartWith(t, httpporttest.Setup{Origins: []*origintest.Origin{origin}, Change: func(c *httpstream.Config) {
 		c.HintKey = func() link.Key { return link.Key{byte(fleetKey.Load())} }
 	}})
 
 	_, playlist := p.Do(t, http.MethodGet, "/live/s.m3u8")
-	_, hint, _ := strings.Cut(playtest.LastLine(playlist), "?srsx=")
+	_, hint, _ := strings.Cut(httpporttest.LastLine(playlist), "?srsx=")
 
 	if _, isValid := (link.Key{1}).Verify(hint, "/live/s-0.ts", time.Now()); !isValid {
 		t.Errorf("the fleet's key has not signed %q", playlist)
@@ -73,11 +73,11 @@ func TestFirstPlaylistAfterAStartHasTheLinksOfTheNext(t *testing.T) {
 	t.Parallel()
 
 	var hasRules atomic.Bool
-	origin := origintest.Start(t, origintest.Config{Script: playtest.Answer(func(w http.ResponseWriter, _ *http.Request) {
+	origin := origintest.Start(t, origintest.Config{Script: httpporttest.Answer(func(w http.ResponseWriter, _ *http.Request) {
 		hasRules.Store(true)
 		_, _ = w.Write([]byte("#EXTM3U\n#EXT-X-TARGETDURATION:2\n#EXTINF:2,\ns-0.ts\n"))
 	})})
-	p := playtest.StartWith(t, playtest.Setup{Origins: []*origintest.Origin{origin}, Change: func(c *httpstream.Config) {
+	p := httpporttest.StartWith(t, httpporttest.Setup{Origins: []*origintest.Origin{origin}, Change: func(c *httpstream.Config) {
 		c.Guarded = func() bool { return !hasRules.Load() }
 		c.AwaitRules = func(context.Context) error {
 			hasRules.Store(true)

@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"srsx/proxy/http/httpstream/wayback"
-	"srsx/test/origintest"
-	"srsx/test/playtest"
+	"srsx/test/kit/httpporttest"
+	"srsx/test/kit/origintest"
 )
 
 // lockedOrigin serves HLS as MediaMTX does. Up to 1.17 it checks the password of each request, and later
@@ -74,7 +74,7 @@ func (o *lockedOrigin) locked(f func()) {
 }
 
 // atLockedEdge runs a test at an edge, with and without sessions and a proxy behind it.
-func atLockedEdge(t *testing.T, logins []string, test func(*testing.T, *playtest.Peer, *lockedOrigin)) {
+func atLockedEdge(t *testing.T, logins []string, test func(*testing.T, *httpporttest.Peer, *lockedOrigin)) {
 	t.Helper()
 	for _, name := range []string{"1.17", "1.17 behind a proxy", "1.18", "1.18 behind a proxy"} {
 		t.Run(name, func(t *testing.T) {
@@ -86,18 +86,18 @@ func atLockedEdge(t *testing.T, logins []string, test func(*testing.T, *playtest
 			for _, login := range logins {
 				o.logins[login] = true
 			}
-			with := playtest.Setup{Origins: []*origintest.Origin{origintest.Start(t, origintest.Config{Script: playtest.Answer(o.ServeHTTP)})}}
+			with := httpporttest.Setup{Origins: []*origintest.Origin{origintest.Start(t, origintest.Config{Script: httpporttest.Answer(o.ServeHTTP)})}}
 			if strings.HasSuffix(name, "proxy") {
-				with.Upstream = playtest.StartWith(t, with)
+				with.Upstream = httpporttest.StartWith(t, with)
 			}
-			with.Change = playtest.AsEdge
-			test(t, playtest.StartWith(t, with), o)
+			with.Change = httpporttest.AsEdge
+			test(t, httpporttest.StartWith(t, with), o)
 		})
 	}
 }
 
 // getAs requests a file of the stream's folder with a login, which may be empty.
-func getAs(t *testing.T, p *playtest.Peer, login, file string) (playtest.Reply, string) {
+func getAs(t *testing.T, p *httpporttest.Peer, login, file string) (httpporttest.Reply, string) {
 	t.Helper()
 	if login == "" {
 		return p.Do(t, http.MethodGet, "/live/cam/"+file)
@@ -106,7 +106,7 @@ func getAs(t *testing.T, p *playtest.Peer, login, file string) (playtest.Reply, 
 }
 
 // playAs returns the URIs that a viewer has fetched: the playlists, and the first segment.
-func playAs(t *testing.T, p *playtest.Peer, login string) []string {
+func playAs(t *testing.T, p *httpporttest.Peer, login string) []string {
 	t.Helper()
 	files := []string{"index.m3u8"}
 	for {
@@ -120,7 +120,7 @@ func playAs(t *testing.T, p *playtest.Peer, login string) []string {
 		if body == "x_seg1.mp4" {
 			return files
 		}
-		files = append(files, playtest.URIs(body)[0])
+		files = append(files, httpporttest.URIs(body)[0])
 	}
 }
 
@@ -131,8 +131,8 @@ func TestViewerBackAtAProxyGetsASession(t *testing.T) {
 		hasSessions: true,
 		logins:      map[string]bool{"Basic a": true}, sessions: make(map[string]bool), served: make(map[string]int),
 	}
-	origin := origintest.Start(t, origintest.Config{Script: playtest.Answer(o.ServeHTTP)})
-	p := playtest.StartWith(t, playtest.Setup{Origins: []*origintest.Origin{origin}})
+	origin := origintest.Start(t, origintest.Config{Script: httpporttest.Answer(o.ServeHTTP)})
+	p := httpporttest.StartWith(t, httpporttest.Setup{Origins: []*origintest.Origin{origin}})
 
 	link := wayback.Mark{Step: wayback.Back, ID: "one"}.AddTo("video1_stream.m3u8")
 	for range 3 {
@@ -141,7 +141,7 @@ func TestViewerBackAtAProxyGetsASession(t *testing.T) {
 			t.Fatalf("the playlist has status %d", response.StatusCode)
 		}
 
-		_, body = getAs(t, p, "Basic a", playtest.URIs(body)[0])
+		_, body = getAs(t, p, "Basic a", httpporttest.URIs(body)[0])
 		if body != "x_seg1.mp4" {
 			t.Fatalf("the segment is %q", body)
 		}
@@ -162,7 +162,7 @@ func TestViewerBackAtAProxyGetsASession(t *testing.T) {
 
 func TestEachLoginIsCheckedAndSegmentsAreShared(t *testing.T) {
 	t.Parallel()
-	atLockedEdge(t, []string{"Basic a", "Basic b"}, func(t *testing.T, p *playtest.Peer, o *lockedOrigin) {
+	atLockedEdge(t, []string{"Basic a", "Basic b"}, func(t *testing.T, p *httpporttest.Peer, o *lockedOrigin) {
 		t.Helper()
 		files := playAs(t, p, "Basic a")
 		playAs(t, p, "Basic b")
@@ -186,13 +186,13 @@ func TestEachLoginIsCheckedAndSegmentsAreShared(t *testing.T) {
 
 func TestEdgeOpensAnotherSessionAtTheOrigin(t *testing.T) {
 	t.Parallel()
-	atLockedEdge(t, []string{""}, func(t *testing.T, p *playtest.Peer, o *lockedOrigin) {
+	atLockedEdge(t, []string{""}, func(t *testing.T, p *httpporttest.Peer, o *lockedOrigin) {
 		t.Helper()
 		files := playAs(t, p, "")
 		_, playlist := getAs(t, p, "", files[1])
 		o.locked(func() { clear(o.sessions) })
 		for _, want := range []string{"MISS", "HIT"} {
-			if response, body := getAs(t, p, "", playtest.LastLine(playlist)); body != "x_seg2.mp4" || response.Header.Get("X-Cache") != want {
+			if response, body := getAs(t, p, "", httpporttest.LastLine(playlist)); body != "x_seg2.mp4" || response.Header.Get("X-Cache") != want {
 				t.Errorf("after the end of the session: %q, %v; want a %s", body, response.Header, want)
 			}
 		}
@@ -202,10 +202,10 @@ func TestEdgeOpensAnotherSessionAtTheOrigin(t *testing.T) {
 // A public playlist cannot show which logins may have its key.
 func TestLockedFileOfAPublicPlaylistIsNotShared(t *testing.T) {
 	t.Parallel()
-	p := startEdge(t, playtest.Answer(func(w http.ResponseWriter, r *http.Request) {
+	p := startEdge(t, httpporttest.Answer(func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case strings.HasSuffix(r.URL.Path, ".m3u8"):
-			_, _ = io.WriteString(w, playtest.Listing("s-1.ts"))
+			_, _ = io.WriteString(w, httpporttest.Listing("s-1.ts"))
 		case r.Header.Get("Authorization") != "Basic a":
 			w.WriteHeader(http.StatusUnauthorized)
 		}
@@ -215,7 +215,7 @@ func TestLockedFileOfAPublicPlaylistIsNotShared(t *testing.T) {
 		login string
 		want  int
 	}{{"Basic a", 200}, {"Basic wrong", 401}, {"", 401}} {
-		if response, _ := p.Do(t, http.MethodGet, "/live/"+playtest.LastLine(playlist), "Authorization", c.login); response.StatusCode != c.want {
+		if response, _ := p.Do(t, http.MethodGet, "/live/"+httpporttest.LastLine(playlist), "Authorization", c.login); response.StatusCode != c.want {
 			t.Errorf("as %q: status %d; want %d", c.login, response.StatusCode, c.want)
 		}
 	}
@@ -227,15 +227,15 @@ func TestProxyReplacesASessionThatTheOriginDoesNotKnow(t *testing.T) {
 	o := &lockedOrigin{
 		hasSessions: true, logins: map[string]bool{"Basic a": true}, sessions: make(map[string]bool), served: make(map[string]int),
 	}
-	p := playtest.Start(t, playtest.Answer(o.ServeHTTP))
+	p := httpporttest.Start(t, httpporttest.Answer(o.ServeHTTP))
 	_, master := getAs(t, p, "Basic a", "index.m3u8")
-	variant := playtest.LastLine(master)
+	variant := httpporttest.LastLine(master)
 	_, playlist := getAs(t, p, "", variant)
 	o.locked(func() { clear(o.sessions) })
 	if response, _ := getAs(t, p, "", variant); response.Header.Get("WWW-Authenticate") == "" {
 		t.Errorf("without the login: status %d, %v; want a challenge", response.StatusCode, response.Header)
 	}
-	for _, file := range []string{variant, playtest.LastLine(playlist), variant} {
+	for _, file := range []string{variant, httpporttest.LastLine(playlist), variant} {
 		if response, _ := getAs(t, p, "Basic a", file); response.StatusCode != http.StatusOK {
 			t.Errorf("%s: status %d", file, response.StatusCode)
 		}

@@ -24,9 +24,9 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy/http/httpstream"
-	"srsx/test/origintest"
-	"srsx/test/playtest"
-	"srsx/test/proxytest"
+	"srsx/test/kit/httpporttest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/proxytest"
 )
 
 const (
@@ -96,7 +96,7 @@ func lowLatencyUpTo(t *testing.T, lastFrame int64) *origintest.Origin {
 	// Close the muxer only between requests: otherwise it keeps its lock.
 	var held sync.RWMutex
 	closed := false
-	origin := origintest.Start(t, origintest.Config{Script: playtest.Answer(func(w http.ResponseWriter, r *http.Request) {
+	origin := origintest.Start(t, origintest.Config{Script: httpporttest.Answer(func(w http.ResponseWriter, r *http.Request) {
 		held.RLock()
 		defer held.RUnlock()
 		if closed || !strings.HasPrefix(r.URL.Path, "/live/s/") {
@@ -142,7 +142,7 @@ func TestLowLatencyPlayerGetsEveryFrame(t *testing.T) {
 	t.Run("from the origin", func(t *testing.T) {
 		t.Parallel()
 		origin := lowLatencyUpTo(t, keyFrames)
-		p := playtest.StartWith(t, playtest.Setup{Origins: []*origintest.Origin{origin}})
+		p := httpporttest.StartWith(t, httpporttest.Setup{Origins: []*origintest.Origin{origin}})
 		lowLatencyPlayerGetsEveryFrame(t, p)
 		if open := p.Router.Sessions(); len(open) != 1 || open[0].Stream != (lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "s"}) {
 			t.Errorf("sessions = %+v; want one of live/s", open)
@@ -156,19 +156,19 @@ func TestLowLatencyPlayerGetsEveryFrame(t *testing.T) {
 	})
 	t.Run("from the cache", func(t *testing.T) {
 		t.Parallel()
-		lowLatencyPlayerGetsEveryFrame(t, playtest.StartWith(t, playtest.Setup{Origins: []*origintest.Origin{lowLatencyUpTo(t, keyFrames)}, Change: playtest.Caching}))
+		lowLatencyPlayerGetsEveryFrame(t, httpporttest.StartWith(t, httpporttest.Setup{Origins: []*origintest.Origin{lowLatencyUpTo(t, keyFrames)}, Change: httpporttest.Caching}))
 	})
 
-	for name, role := range map[string]func(*httpstream.Config){"the origin": nil, "the cache": playtest.Caching} {
+	for name, role := range map[string]func(*httpstream.Config){"the origin": nil, "the cache": httpporttest.Caching} {
 		t.Run("by HTTP 2 from "+name, func(t *testing.T) {
 			t.Parallel()
 			origins := []*origintest.Origin{lowLatencyUpTo(t, keyFrames)}
-			lowLatencyPlayerGetsEveryFrame(t, playtest.StartWith(t, playtest.Setup{Origins: origins, Change: role, HTTP2: true}))
+			lowLatencyPlayerGetsEveryFrame(t, httpporttest.StartWith(t, httpporttest.Setup{Origins: origins, Change: role, HTTP2: true}))
 		})
 	}
 }
 
-func lowLatencyPlayerGetsEveryFrame(t *testing.T, p *playtest.Peer) {
+func lowLatencyPlayerGetsEveryFrame(t *testing.T, p *httpporttest.Peer) {
 	t.Helper()
 	const want = 3 * keyFrames
 	frames := make(chan int, 10*want)
@@ -222,7 +222,7 @@ func lowLatencyPlayerGetsEveryFrame(t *testing.T, p *playtest.Peer) {
 
 // variant fetches the master playlist of live/s and returns the URL of its
 // video, without host.
-func variant(t *testing.T, p *playtest.Peer) string {
+func variant(t *testing.T, p *httpporttest.Peer) string {
 	t.Helper()
 	_, body := p.Do(t, http.MethodGet, "/live/s/index.m3u8")
 	var master oracle.Multivariant
@@ -238,7 +238,7 @@ func variant(t *testing.T, p *playtest.Peer) string {
 }
 
 // reloadPlaylist fetches a media playlist with further parameters.
-func reloadPlaylist(t *testing.T, p *playtest.Peer, playlist, parameters string) *oracle.Media {
+func reloadPlaylist(t *testing.T, p *httpporttest.Peer, playlist, parameters string) *oracle.Media {
 	t.Helper()
 	response, body := p.Do(t, http.MethodGet, playlist+parameters)
 	media := &oracle.Media{}
@@ -253,8 +253,8 @@ func TestBlockingReloadIsHeldByTheOrigin(t *testing.T) {
 	const answerTimeout = 200 * time.Millisecond
 	origin := lowLatency(t)
 	key := filepath.Join(t.TempDir(), "key")
-	p := playtest.StartWith(t, playtest.Setup{Origins: []*origintest.Origin{origin}, Key: key})
-	strict := playtest.StartWith(t, playtest.Setup{Origins: []*origintest.Origin{origin}, Key: key, Change: func(c *httpstream.Config) {
+	p := httpporttest.StartWith(t, httpporttest.Setup{Origins: []*origintest.Origin{origin}, Key: key})
+	strict := httpporttest.StartWith(t, httpporttest.Setup{Origins: []*origintest.Origin{origin}, Key: key, Change: func(c *httpstream.Config) {
 		c.OriginTimeout = answerTimeout
 		c.HoldTime = proxytest.Timeout
 	}})
@@ -293,7 +293,7 @@ func TestAnotherPeerServesListedFiles(t *testing.T) {
 	origin := lowLatency(t)
 	other := origintest.Start(t, origintest.Config{})
 	key := filepath.Join(t.TempDir(), "key")
-	first := playtest.StartWith(t, playtest.Setup{Origins: []*origintest.Origin{origin}, Key: key})
+	first := httpporttest.StartWith(t, httpporttest.Setup{Origins: []*origintest.Origin{origin}, Key: key})
 	playlist := variant(t, first)
 	media := reloadPlaylist(t, first, playlist, "")
 	uris := []string{media.Map.URI, media.Segments[len(media.Segments)-1].URI, media.Segments[len(media.Segments)-1].Parts[0].URI}
@@ -306,7 +306,7 @@ func TestAnotherPeerServesListedFiles(t *testing.T) {
 		bodies[i] = body
 	}
 	for name, at := range map[string]*origintest.Origin{"knows nothing of the stream": nil, "has the stream elsewhere": other} {
-		second := playtest.StartWith(t, playtest.Setup{Origins: []*origintest.Origin{origin}, Key: key})
+		second := httpporttest.StartWith(t, httpporttest.Setup{Origins: []*origintest.Origin{origin}, Key: key})
 		if at != nil {
 			second.Register(t, at)
 			second.Place(t, "s")
@@ -332,10 +332,10 @@ func TestAnotherPeerServesListedFiles(t *testing.T) {
 func TestForeignHintIsIgnored(t *testing.T) {
 	t.Parallel()
 	origin := lowLatency(t)
-	p := playtest.StartWith(t, playtest.Setup{Origins: []*origintest.Origin{origin}})
+	p := httpporttest.StartWith(t, httpporttest.Setup{Origins: []*origintest.Origin{origin}})
 	media := reloadPlaylist(t, p, variant(t, p), "")
 	name, query, _ := strings.Cut(media.Map.URI, "?")
-	foreign := playtest.StartWith(t, playtest.Setup{Origins: []*origintest.Origin{origin}})
+	foreign := httpporttest.StartWith(t, httpporttest.Setup{Origins: []*origintest.Origin{origin}})
 	if response, _ := foreign.Do(t, http.MethodGet, "/live/s/"+media.Map.URI); response.StatusCode != http.StatusNotFound {
 		t.Errorf("hint of another key, nothing placed: status %d; want 404", response.StatusCode)
 	}
@@ -350,7 +350,7 @@ func TestForeignHintIsIgnored(t *testing.T) {
 func TestBlockingReloadsAreCoalesced(t *testing.T) {
 	t.Parallel()
 	origin := lowLatency(t)
-	p := playtest.StartWith(t, playtest.Setup{Origins: []*origintest.Origin{origin}, Change: playtest.Caching})
+	p := httpporttest.StartWith(t, httpporttest.Setup{Origins: []*origintest.Origin{origin}, Change: httpporttest.Caching})
 	playlist := variant(t, p)
 	media := reloadPlaylist(t, p, playlist, "")
 	next := media.MediaSequence + len(media.Segments) + 1

@@ -6,17 +6,17 @@ import (
 	"testing"
 
 	"srsx/proxy/http/httpstream"
-	"srsx/test/origintest"
-	"srsx/test/playtest"
-	"srsx/test/proxytest"
-	"srsx/test/routertest"
-	"srsx/test/waittest"
+	"srsx/test/kit/httpporttest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/proxytest"
+	"srsx/test/kit/routertest"
+	"srsx/test/kit/waittest"
 )
 
 // The session that was never opened must not stay in the table, where later requests would find it.
 func TestPanicFailsOneHLSRequest(t *testing.T) {
 	recorded := proxytest.ExpectPanics(t)
-	p, faulty := playtest.StartFaulty(t)
+	p, faulty := httpporttest.StartFaulty(t)
 	faulty.PanicIn("Open")
 	if got, _, err := p.Try(t, http.MethodGet, "/live/victim.m3u8"); err == nil && got.StatusCode < 500 {
 		t.Errorf("status %d; want a failure", got.StatusCode)
@@ -31,9 +31,9 @@ func TestPanicFailsOneHLSRequest(t *testing.T) {
 func TestPanicEndsOneHLSSessionBetweenRequests(t *testing.T) {
 	recorded := proxytest.ExpectPanics(t)
 	faulty := &routertest.Faulty{}
-	p := playtest.StartWith(t, playtest.Setup{
-		Origins: []*origintest.Origin{origintest.Start(t, origintest.Config{Script: playtest.Answer(func(w http.ResponseWriter, _ *http.Request) {
-			_, _ = io.WriteString(w, playtest.Listing("a.ts"))
+	p := httpporttest.StartWith(t, httpporttest.Setup{
+		Origins: []*origintest.Origin{origintest.Start(t, origintest.Config{Script: httpporttest.Answer(func(w http.ResponseWriter, _ *http.Request) {
+			_, _ = io.WriteString(w, httpporttest.Listing("a.ts"))
 		})})},
 		Change: func(c *httpstream.Config) {
 			faulty.Opener = c.Opener

@@ -12,13 +12,13 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/http/httpstream"
 	"srsx/proxy/inet/urltext"
-	"srsx/test/playtest"
+	"srsx/test/kit/httpporttest"
 )
 
 // files serves playlists by path. Any other file holds its own request target.
 func files(playlists map[string]string) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		text := strings.ReplaceAll(cmp.Or(playlists[r.URL.Path], r.RequestURI), "ORIGIN", playtest.LocalAddr(r))
+		text := strings.ReplaceAll(cmp.Or(playlists[r.URL.Path], r.RequestURI), "ORIGIN", httpporttest.LocalAddr(r))
 		if to, ok := strings.CutPrefix(text, "-> "); ok {
 			http.Redirect(w, r, to, http.StatusFound)
 			return
@@ -38,11 +38,11 @@ func onlyCam(c *httpstream.Config) {
 }
 
 func TestRedirectsKeepTheirStream(t *testing.T) {
-	playtest.InEachRole(t, files(map[string]string{
-		"/live/cam.m3u8": "-> http://ORIGIN/store/list.m3u8?token=1", "/store/list.m3u8": playtest.Listing("a.ts"), "/store/a.ts": "-> /disk/b.ts?k=v",
-	}), onlyCam, func(t *testing.T, p *playtest.Peer) {
+	httpporttest.InEachRole(t, files(map[string]string{
+		"/live/cam.m3u8": "-> http://ORIGIN/store/list.m3u8?token=1", "/store/list.m3u8": httpporttest.Listing("a.ts"), "/store/a.ts": "-> /disk/b.ts?k=v",
+	}), onlyCam, func(t *testing.T, p *httpporttest.Peer) {
 		t.Helper()
-		p.RequireBody(t, "/store/"+playtest.LastLine(p.Read(t, "/live/cam.m3u8")), "/disk/b.ts?k=v")
+		p.RequireBody(t, "/store/"+httpporttest.LastLine(p.Read(t, "/live/cam.m3u8")), "/disk/b.ts?k=v")
 	})
 }
 
@@ -52,7 +52,7 @@ func TestRecordingOfADay(t *testing.T) {
 	for i := range segments {
 		day = fmt.Appendf(day, "#EXTINF:2.0,\ncam-%d.ts\n", i)
 	}
-	playtest.InEachRole(t, files(map[string]string{"/live/cam.m3u8": string(day)}), onlyCam, func(t *testing.T, p *playtest.Peer) {
+	httpporttest.InEachRole(t, files(map[string]string{"/live/cam.m3u8": string(day)}), onlyCam, func(t *testing.T, p *httpporttest.Peer) {
 		t.Helper()
 		text := p.Read(t, "/live/cam.m3u8")
 		if got := strings.Count(text, ".ts?srsx="); got != segments {
@@ -61,8 +61,8 @@ func TestRecordingOfADay(t *testing.T) {
 		if _, sent := p.Do(t, http.MethodGet, "/live/cam.m3u8", "Accept-Encoding", "gzip"); len(sent) > len(day)+28*segments {
 			t.Errorf("%d bytes became %d", len(day), len(sent))
 		}
-		p.RequireBody(t, "/live/"+playtest.LastLine(text), "/live/cam-43199.ts")
-		_, hint, _ := strings.Cut(playtest.LastLine(text), "?")
+		p.RequireBody(t, "/live/"+httpporttest.LastLine(text), "/live/cam-43199.ts")
+		_, hint, _ := strings.Cut(httpporttest.LastLine(text), "?")
 		response, _ := p.Do(t, http.MethodGet, "/live/dam-1.m4s?"+hint)
 		if response.StatusCode != http.StatusNotFound && !hasSession(p, "hls", "dam") { // an edge admits a viewer of that stream
 			t.Errorf("another stream's file with that hint: status %d", response.StatusCode)
@@ -75,15 +75,15 @@ func TestVariablesInURIs(t *testing.T) {
 	master := func(tag, uri string) string {
 		return "#EXTM3U\n" + tag + "\n#EXT-X-STREAM-INF:BANDWIDTH=1\n" + uri + "\n"
 	}
-	playtest.InEachRole(t, files(map[string]string{
-		"/name/cam.m3u8":   playtest.Listing("{$base}/a.ts", `#EXT-X-DEFINE:NAME="base",VALUE="http://ORIGIN/disk"`),
-		"/query/cam.m3u8":  playtest.Listing("/query/a.ts?t={$token}", token),
+	httpporttest.InEachRole(t, files(map[string]string{
+		"/name/cam.m3u8":   httpporttest.Listing("{$base}/a.ts", `#EXT-X-DEFINE:NAME="base",VALUE="http://ORIGIN/disk"`),
+		"/query/cam.m3u8":  httpporttest.Listing("/query/a.ts?t={$token}", token),
 		"/import/cam.m3u8": master(token+"\n"+`#EXT-X-DEFINE:NAME="dir",VALUE="cam"`, "/import/v.m3u8"),
-		"/import/v.m3u8":   playtest.Listing("/import/{$dir}/a.ts?t={$token}", `#EXT-X-DEFINE:IMPORT="dir"`, `#EXT-X-DEFINE:IMPORT="token"`),
+		"/import/v.m3u8":   httpporttest.Listing("/import/{$dir}/a.ts?t={$token}", `#EXT-X-DEFINE:IMPORT="dir"`, `#EXT-X-DEFINE:IMPORT="token"`),
 		"/minted/cam.m3u8": master("", "/minted/v.m3u8?dir=cam"),
-		"/minted/v.m3u8":   playtest.Listing("/minted/a.ts?d={$dir}", dir),
-		"/chosen/cam.m3u8": playtest.Listing("/chosen/{$dir}-1.ts", dir),
-	}), onlyCam, func(t *testing.T, p *playtest.Peer) {
+		"/minted/v.m3u8":   httpporttest.Listing("/minted/a.ts?d={$dir}", dir),
+		"/chosen/cam.m3u8": httpporttest.Listing("/chosen/{$dir}-1.ts", dir),
+	}), onlyCam, func(t *testing.T, p *httpporttest.Peer) {
 		t.Helper()
 		player := strings.NewReplacer("{$token}", "first", "{$dir}", "cam")
 		for app, want := range map[string]string{
@@ -95,14 +95,14 @@ func TestVariablesInURIs(t *testing.T) {
 				if strings.Contains(text, dir) && !strings.Contains(uri, "dir=") {
 					t.Errorf("%s lacks the parameter for %s", uri, dir)
 				}
-				uri = player.Replace(playtest.LastLine(text))
+				uri = player.Replace(httpporttest.LastLine(text))
 			}
 			p.RequireBody(t, uri, want)
 			if text := p.Read(t, "/"+app+"/cam.m3u8?token=second"); strings.Contains(text, "first") {
 				t.Errorf("a viewer sees another's token: %s", text)
 			}
 		}
-		uri := strings.ReplaceAll(playtest.LastLine(p.Read(t, "/chosen/cam.m3u8?dir=secret")), "{$dir}", "secret")
+		uri := strings.ReplaceAll(httpporttest.LastLine(p.Read(t, "/chosen/cam.m3u8?dir=secret")), "{$dir}", "secret")
 		if response, _ := p.Do(t, http.MethodGet, uri); response.StatusCode != http.StatusForbidden {
 			t.Errorf("a file that the viewer chose: status %d", response.StatusCode)
 		}
@@ -110,12 +110,12 @@ func TestVariablesInURIs(t *testing.T) {
 }
 
 func TestRenditionReportStartsTheURIOfTheMaster(t *testing.T) {
-	playtest.InEachRole(t, files(map[string]string{
+	httpporttest.InEachRole(t, files(map[string]string{
 		"/live/cam.m3u8": "#EXTM3U\n#EXT-X-STREAM-INF:BANDWIDTH=1\nlow.m3u8?s=1\n",
-		"/live/low.m3u8": playtest.Listing("a.ts", `#EXT-X-RENDITION-REPORT:URI="low.m3u8?s=1",LAST-MSN=1`),
-	}), nil, func(t *testing.T, p *playtest.Peer) {
+		"/live/low.m3u8": httpporttest.Listing("a.ts", `#EXT-X-RENDITION-REPORT:URI="low.m3u8?s=1",LAST-MSN=1`),
+	}), nil, func(t *testing.T, p *httpporttest.Peer) {
 		t.Helper()
-		variant := playtest.LastLine(p.Read(t, "/live/cam.m3u8?token=x"))
+		variant := httpporttest.LastLine(p.Read(t, "/live/cam.m3u8?token=x"))
 		if report := strings.Split(p.Read(t, "/live/"+variant), `"`)[1]; !strings.HasPrefix(variant, report) {
 			t.Errorf("report %q does not start %q", report, variant)
 		}
@@ -123,15 +123,15 @@ func TestRenditionReportStartsTheURIOfTheMaster(t *testing.T) {
 }
 
 func TestUnlistedVHostsStayApart(t *testing.T) {
-	playtest.InEachRole(t, func(w http.ResponseWriter, r *http.Request) {
+	httpporttest.InEachRole(t, func(w http.ResponseWriter, r *http.Request) {
 		vhost := cmp.Or(urltext.SRSQuery(r.URL.RawQuery)["vhost"], r.Host)
-		_, _ = io.WriteString(w, playtest.Listing("cam-1.ts", "#of "+vhost))
-	}, nil, func(t *testing.T, p *playtest.Peer) {
+		_, _ = io.WriteString(w, httpporttest.Listing("cam-1.ts", "#of "+vhost))
+	}, nil, func(t *testing.T, p *httpporttest.Peer) {
 		t.Helper()
 		p.Read(t, "/live/cam.m3u8?vhost=a.example&vhost=b.example")
 		for _, host := range []string{"a.example", "b.example"} {
 			_, text := p.Do(t, http.MethodGet, "/live/cam.m3u8", "Host", host)
-			_, segment := p.Do(t, http.MethodGet, "/live/"+playtest.LastLine(text), "Host", host)
+			_, segment := p.Do(t, http.MethodGet, "/live/"+httpporttest.LastLine(text), "Host", host)
 			if all := text + segment + p.Read(t, "/live/cam.m3u8?vhost="+host); strings.Count(all, "#of "+host) != 3 {
 				t.Errorf("%s got %s", host, all)
 			}
@@ -140,11 +140,11 @@ func TestUnlistedVHostsStayApart(t *testing.T) {
 }
 
 func TestEscapesReachTheOriginAsWritten(t *testing.T) {
-	playtest.InEachRole(t, files(nil), nil, func(t *testing.T, p *playtest.Peer) {
+	httpporttest.InEachRole(t, files(nil), nil, func(t *testing.T, p *httpporttest.Peer) {
 		t.Helper()
 		conn, in := p.Raw(t, "")
 		for _, path := range []string{"/live/aA.m3u8", "/live/a%41.m3u8", "/live/%D6%D0.m3u8", "/live/\xd6\xd0.m3u8", "/live/a|b.m3u8"} {
-			if status, got := playtest.Ask(t, conn, in, path); got != path {
+			if status, got := httpporttest.Ask(t, conn, in, path); got != path {
 				t.Errorf("%q: status %d, %q", path, status, got)
 			}
 		}

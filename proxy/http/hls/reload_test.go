@@ -15,9 +15,9 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy/http/httpstream"
-	"srsx/test/origintest"
-	"srsx/test/playtest"
-	"srsx/test/waittest"
+	"srsx/test/kit/httpporttest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/waittest"
 )
 
 // poller is a player with one connection.
@@ -26,19 +26,19 @@ type poller struct {
 	reader *bufio.Reader
 }
 
-func poll(t *testing.T, p *playtest.Peer) *poller {
+func poll(t *testing.T, p *httpporttest.Peer) *poller {
 	t.Helper()
 	conn, reader := p.Raw(t, "")
 	return &poller{conn, reader}
 }
 
-func (p *poller) reload(t *testing.T) (response playtest.Reply, body string) {
+func (p *poller) reload(t *testing.T) (response httpporttest.Reply, body string) {
 	t.Helper()
 	return p.get(t, "/live/s.m3u8?token=a")
 }
 
 // get returns a response without its Date.
-func (p *poller) get(t *testing.T, target string, header ...string) (response playtest.Reply, body string) {
+func (p *poller) get(t *testing.T, target string, header ...string) (response httpporttest.Reply, body string) {
 	t.Helper()
 	request := "GET " + target + " HTTP/1.1\r\nHost: cdn.example\r\nUser-Agent: player\r\nCookie: c=d\r\nAccept-Encoding: gzip\r\n" + strings.Join(header, "\r\n") + "X-Other: e\r\n\r\n"
 	if _, err := io.WriteString(p.conn, request); err != nil {
@@ -54,7 +54,7 @@ func (p *poller) get(t *testing.T, target string, header ...string) (response pl
 		t.Fatal(err)
 	}
 	answer.Header.Del("Date")
-	return playtest.Reply{StatusCode: answer.StatusCode, Header: answer.Header}, string(text)
+	return httpporttest.Reply{StatusCode: answer.StatusCode, Header: answer.Header}, string(text)
 }
 
 func TestReloadsGetTheSameResponse(t *testing.T) {
@@ -62,23 +62,23 @@ func TestReloadsGetTheSameResponse(t *testing.T) {
 	for name, c := range map[string]struct {
 		answer http.HandlerFunc
 	}{
-		"SRS": {answer: playtest.Playlist(playtest.Media, "Server", "SRS/7.0.18", "Connection", "Keep-Alive")},
-		"a file server": {answer: playtest.Playlist(playtest.Media, "Etag", `"abc"`, "Last-Modified", "Mon, 23 Nov 2026 20:00:00 GMT", "Accept-Ranges", "bytes",
+		"SRS": {answer: httpporttest.Playlist(httpporttest.Media, "Server", "SRS/7.0.18", "Connection", "Keep-Alive")},
+		"a file server": {answer: httpporttest.Playlist(httpporttest.Media, "Etag", `"abc"`, "Last-Modified", "Mon, 23 Nov 2026 20:00:00 GMT", "Accept-Ranges", "bytes",
 			"Access-Control-Allow-Origin", "http://elsewhere", "Cache-Control", "max-age=1", "Cache-Control", "public", "Set-Cookie", "a=b", "Set-Cookie", "c=d")},
-		"a long one":                      {answer: playtest.Playlist(playtest.Media + strings.Repeat("#EXTINF:1,\ns-1.ts\n", 200))},
-		"no playlist":                     {answer: playtest.Playlist("soon")},
-		"one that is long with its hints": {answer: playtest.Playlist(playtest.Media + strings.Repeat("s-1.ts\n", 1000))},
+		"a long one":                      {answer: httpporttest.Playlist(httpporttest.Media + strings.Repeat("#EXTINF:1,\ns-1.ts\n", 200))},
+		"no playlist":                     {answer: httpporttest.Playlist("soon")},
+		"one that is long with its hints": {answer: httpporttest.Playlist(httpporttest.Media + strings.Repeat("s-1.ts\n", 1000))},
 		"chunks": {answer: func(w http.ResponseWriter, _ *http.Request) {
 			_ = http.NewResponseController(w).Flush()
-			_, _ = io.WriteString(w, playtest.Media)
+			_, _ = io.WriteString(w, httpporttest.Media)
 		}},
 		"its own address": {answer: func(w http.ResponseWriter, r *http.Request) {
-			playtest.Playlist(playtest.Media, "X-Served-By", playtest.LocalAddr(r))(w, r)
+			httpporttest.Playlist(httpporttest.Media, "X-Served-By", httpporttest.LocalAddr(r))(w, r)
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			p := playtest.Start(t, playtest.Answer(c.answer))
+			p := httpporttest.Start(t, httpporttest.Answer(c.answer))
 			first, firstBody := poll(t, p).reload(t)
 			player := poll(t, p)
 			const asked = 4
@@ -102,17 +102,17 @@ func TestReloadsGetTheSameResponse(t *testing.T) {
 
 func TestEachReloadReachesTheOriginOnce(t *testing.T) {
 	t.Parallel()
-	p := playtest.Start(t, origintest.Script{})
+	p := httpporttest.Start(t, origintest.Script{})
 	player := poll(t, p)
 	slow := func(w http.ResponseWriter, r *http.Request) {
 		time.Sleep(600 * time.Millisecond) // spans several checks of the read timeout
-		playtest.Playlist(playtest.Media)(w, r)
+		httpporttest.Playlist(httpporttest.Media)(w, r)
 	}
 	for i, step := range []struct {
 		origin http.HandlerFunc
 		status int
-	}{{playtest.Playlist(playtest.Media), 200}, {http.NotFound, 404}, {playtest.Playlist(playtest.Media), 200}, {slow, 200}, {playtest.Playlist(playtest.Media), 200}} {
-		p.Origin.Behave(playtest.Answer(step.origin))
+	}{{httpporttest.Playlist(httpporttest.Media), 200}, {http.NotFound, 404}, {httpporttest.Playlist(httpporttest.Media), 200}, {slow, 200}, {httpporttest.Playlist(httpporttest.Media), 200}} {
+		p.Origin.Behave(httpporttest.Answer(step.origin))
 		for range 2 {
 			if response, _ := player.reload(t); response.StatusCode != step.status {
 				t.Errorf("step %d: status %d; want %d", i, response.StatusCode, step.status)
@@ -126,12 +126,12 @@ func TestEachReloadReachesTheOriginOnce(t *testing.T) {
 
 func TestReloadsFollowAMove(t *testing.T) {
 	t.Parallel()
-	p := playtest.Start(t, playtest.Answer(playtest.Playlist(playtest.Media)))
+	p := httpporttest.Start(t, httpporttest.Answer(httpporttest.Playlist(httpporttest.Media)))
 	player := poll(t, p)
 	player.reload(t)
 	player.reload(t)
 	before := len(p.Origin.Seen("http"))
-	second := origintest.Start(t, origintest.Config{Script: playtest.Answer(playtest.Playlist(playtest.Media))})
+	second := origintest.Start(t, origintest.Config{Script: httpporttest.Answer(httpporttest.Playlist(httpporttest.Media))})
 	p.Register(t, second)
 	if err := p.Balancer.Move(t.Context(), lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "s"}, lb.OriginID(second.Server())); err != nil {
 		t.Fatal(err)
@@ -159,11 +159,11 @@ func TestConsecutiveSegmentsOnOneConnection(t *testing.T) {
 	contentOf := func(path string) string {
 		return strings.Repeat(path+"\n", map[bool]int{true: 100_000, false: 500}[strings.Contains(path, "long")])
 	}
-	p := playtest.StartWith(t, playtest.Setup{
-		Origins: []*origintest.Origin{origintest.Start(t, origintest.Config{Script: playtest.Answer(func(w http.ResponseWriter, r *http.Request) {
+	p := httpporttest.StartWith(t, httpporttest.Setup{
+		Origins: []*origintest.Origin{origintest.Start(t, origintest.Config{Script: httpporttest.Answer(func(w http.ResponseWriter, r *http.Request) {
 			switch {
 			case strings.HasSuffix(r.URL.Path, ".m3u8"):
-				playtest.Playlist(playtest.Media)(w, r)
+				httpporttest.Playlist(httpporttest.Media)(w, r)
 			case strings.Contains(r.URL.Path, "none"):
 				http.Error(w, "none", http.StatusNotFound)
 			default:
@@ -176,7 +176,7 @@ func TestConsecutiveSegmentsOnOneConnection(t *testing.T) {
 	})
 	player := poll(t, p)
 	_, list := player.reload(t)
-	_, hint, _ := strings.Cut(playtest.LastLine(list), "?")
+	_, hint, _ := strings.Cut(httpporttest.LastLine(list), "?")
 	first, body := player.get(t, "/live/s-1.m4s?"+hint)
 	if body != contentOf("/live/s-1.m4s") {
 		t.Fatalf("segment = %.50q", body)

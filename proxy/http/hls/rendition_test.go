@@ -13,9 +13,9 @@ import (
 	"srsx/lb"
 	"srsx/proxy/http/httpstream"
 	"srsx/proxy/session/access"
-	"srsx/test/origintest"
-	"srsx/test/playtest"
-	"srsx/test/waittest"
+	"srsx/test/kit/httpporttest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/waittest"
 )
 
 // store is an origin with files that a test can change.
@@ -29,7 +29,7 @@ func startStore(t *testing.T, files ...string) *store {
 	t.Helper()
 	s := &store{}
 	s.put(files...)
-	s.Origin = origintest.Start(t, origintest.Config{Script: playtest.Answer(func(w http.ResponseWriter, r *http.Request) {
+	s.Origin = origintest.Start(t, origintest.Config{Script: httpporttest.Answer(func(w http.ResponseWriter, r *http.Request) {
 		text, found := s.files.Load(r.URL.Path)
 		if !found {
 			http.NotFound(w, r)
@@ -49,32 +49,32 @@ func (s *store) put(files ...string) {
 
 func (s *store) id() lb.OriginID { return lb.OriginID(s.Server()) }
 
-// inEachRole is [playtest.InEachRole] for several origins. inner is the peer that knows them.
+// inEachRole is [httpporttest.InEachRole] for several origins. inner is the peer that knows them.
 func inEachRole(t *testing.T, start func(*testing.T) []*store, change func(*httpstream.Config),
-	test func(t *testing.T, outer, inner *playtest.Peer, stores []*store),
+	test func(t *testing.T, outer, inner *httpporttest.Peer, stores []*store),
 ) {
 	t.Helper()
 	for _, roles := range []string{"proxy", "edge", "proxy+edge"} {
 		t.Run(roles, func(t *testing.T) {
 			t.Parallel()
 			stores := start(t)
-			with := playtest.Setup{}
+			with := httpporttest.Setup{}
 			for _, s := range stores {
 				with.Origins = append(with.Origins, s.Origin)
 			}
-			var peers []*playtest.Peer
+			var peers []*httpporttest.Peer
 			for role := range strings.SplitSeq(roles, "+") {
 				with.Key = filepath.Join(t.TempDir(), "key")
 				with.Change = func(c *httpstream.Config) {
 					c.NodeID = role
 					if role == "edge" {
-						playtest.Caching(c)
+						httpporttest.Caching(c)
 					}
 					if change != nil {
 						change(c)
 					}
 				}
-				with.Upstream = playtest.StartWith(t, with)
+				with.Upstream = httpporttest.StartWith(t, with)
 				peers = append(peers, with.Upstream)
 			}
 			test(t, with.Upstream, peers[0], stores)
@@ -85,7 +85,7 @@ func inEachRole(t *testing.T, start func(*testing.T) []*store, change func(*http
 func live(name string) lb.Stream { return lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: name} }
 
 // publishAt records a publisher of a stream at an origin.
-func publishAt(t *testing.T, p *playtest.Peer, name string, at *store) {
+func publishAt(t *testing.T, p *httpporttest.Peer, name string, at *store) {
 	t.Helper()
 	err := p.Balancer.Adopt(t.Context(), at.id(), live(name))
 	if err != nil {
@@ -93,7 +93,7 @@ func publishAt(t *testing.T, p *playtest.Peer, name string, at *store) {
 	}
 }
 
-func hasSession(p *playtest.Peer, kind, name string) bool {
+func hasSession(p *httpporttest.Peer, kind, name string) bool {
 	for _, s := range p.Router.Sessions() {
 		if s.Kind == kind && s.Stream.Name == name {
 			return true
@@ -103,13 +103,13 @@ func hasSession(p *playtest.Peer, kind, name string) bool {
 }
 
 // lastSegment follows a playlist in /live to the body of its newest segment.
-func lastSegment(t *testing.T, p *playtest.Peer, playlist string) string {
+func lastSegment(t *testing.T, p *httpporttest.Peer, playlist string) string {
 	t.Helper()
 	_, text := p.Do(t, http.MethodGet, "/live/"+playlist)
 	if !strings.HasPrefix(text, "#EXTM3U") {
 		return text
 	}
-	_, body := p.Do(t, http.MethodGet, "/live/"+playtest.LastLine(text))
+	_, body := p.Do(t, http.MethodGet, "/live/"+httpporttest.LastLine(text))
 	return body
 }
 
@@ -119,7 +119,7 @@ const ladder = "#EXTM3U\n#EXT-X-STREAM-INF:BANDWIDTH=1\ncam_low.m3u8\n#EXT-X-STR
 func startLadder(t *testing.T) []*store {
 	t.Helper()
 	common := []string{
-		"/live/cam.m3u8", ladder, "/live/cam_low.m3u8", playtest.Listing("cam_low-1.ts"), "/live/cam_high.m3u8", playtest.Listing("cam_high-1.ts"),
+		"/live/cam.m3u8", ladder, "/live/cam_low.m3u8", httpporttest.Listing("cam_low-1.ts"), "/live/cam_high.m3u8", httpporttest.Listing("cam_high-1.ts"),
 	}
 	return []*store{
 		startStore(t, append(common, "/live/cam_low-1.ts", "low", "/live/cam_high-1.ts", "old")...),
@@ -129,11 +129,11 @@ func startLadder(t *testing.T) []*store {
 
 func TestRenditionsComeFromTheirOwnOrigins(t *testing.T) {
 	t.Parallel()
-	inEachRole(t, startLadder, nil, func(t *testing.T, p, inner *playtest.Peer, stores []*store) {
+	inEachRole(t, startLadder, nil, func(t *testing.T, p, inner *httpporttest.Peer, stores []*store) {
 		t.Helper()
 		publishAt(t, inner, "cam_low", stores[0])
 		publishAt(t, inner, "cam_high", stores[1])
-		links := playtest.URIs(p.Read(t, "/live/cam.m3u8"))
+		links := httpporttest.URIs(p.Read(t, "/live/cam.m3u8"))
 		for i, want := range []string{"low", "high"} {
 			if got := lastSegment(t, p, links[i]); got != want {
 				t.Errorf("%s leads to %q; want %q", links[i], got, want)
@@ -167,11 +167,11 @@ func TestRenditionKeepsARuleOfItsOwn(t *testing.T) {
 		c.Guarded = func() bool { return true }
 	}
 	stores := startLadder(t)
-	p := playtest.StartWith(t, playtest.Setup{Origins: []*origintest.Origin{stores[0].Origin, stores[1].Origin}, Change: guard})
+	p := httpporttest.StartWith(t, httpporttest.Setup{Origins: []*origintest.Origin{stores[0].Origin, stores[1].Origin}, Change: guard})
 	publishAt(t, p, "cam_low", stores[0])
 	publishAt(t, p, "cam_high", stores[1])
 	for key, want := range map[string][]int{"basic": {200, 403}, "premium": {200, 200}} {
-		for i, link := range playtest.URIs(p.Read(t, "/live/cam.m3u8?key="+key)) {
+		for i, link := range httpporttest.URIs(p.Read(t, "/live/cam.m3u8?key="+key)) {
 			if response, _ := p.Do(t, http.MethodGet, "/live/"+link); response.StatusCode != want[i] {
 				t.Errorf("%s: status %d; want %d", link, response.StatusCode, want[i])
 			}
@@ -184,16 +184,16 @@ func TestPlaylistInAFolderOfAnotherNameFollowsItsStream(t *testing.T) {
 	inEachRole(t, func(t *testing.T) []*store {
 		t.Helper()
 		return []*store{
-			startStore(t, "/hls/cam.m3u8", playtest.Listing("cam-1.ts"), "/hls/cam-1.ts", "first"),
-			startStore(t, "/hls/cam.m3u8", playtest.Listing("cam-1.ts"), "/hls/cam-1.ts", "second"),
+			startStore(t, "/hls/cam.m3u8", httpporttest.Listing("cam-1.ts"), "/hls/cam-1.ts", "first"),
+			startStore(t, "/hls/cam.m3u8", httpporttest.Listing("cam-1.ts"), "/hls/cam-1.ts", "second"),
 		}
-	}, nil, func(t *testing.T, p, inner *playtest.Peer, stores []*store) {
+	}, nil, func(t *testing.T, p, inner *httpporttest.Peer, stores []*store) {
 		t.Helper()
 		for i, want := range []string{"first", "second"} {
 			publishAt(t, inner, "cam", stores[i])
 			waittest.Eventually(t, "the playlist is that of the "+want+" origin", func() bool {
 				_, text := p.Do(t, http.MethodGet, "/hls/cam.m3u8")
-				_, body := p.Do(t, http.MethodGet, "/hls/"+playtest.LastLine(text))
+				_, body := p.Do(t, http.MethodGet, "/hls/"+httpporttest.LastLine(text))
 				return body == want
 			})
 
@@ -211,24 +211,24 @@ func TestPlaylistsWithoutAPublisherAreFound(t *testing.T) {
 	inEachRole(t, func(t *testing.T) []*store {
 		t.Helper()
 		return []*store{
-			startStore(t, "/live/cam_low.m3u8", playtest.Listing("cam_low-1.ts"), "/live/cam_low-1.ts", "low"),
-			startStore(t, "/live/cam_high.m3u8", playtest.Listing("cam_high-1.ts"), "/live/cam_high-1.ts", "high"),
+			startStore(t, "/live/cam_low.m3u8", httpporttest.Listing("cam_low-1.ts"), "/live/cam_low-1.ts", "low"),
+			startStore(t, "/live/cam_high.m3u8", httpporttest.Listing("cam_high-1.ts"), "/live/cam_high-1.ts", "high"),
 			startStore(t, "/live/cam.m3u8", ladder),
 			startStore(t),
 		}
-	}, nil, func(t *testing.T, p, inner *playtest.Peer, stores []*store) {
+	}, nil, func(t *testing.T, p, inner *httpporttest.Peer, stores []*store) {
 		t.Helper()
 		inner.Place(t, "cam")
 		err := inner.Balancer.Move(t.Context(), live("cam"), stores[0].id()) // one rendition is there, and one is not
 		if err != nil {
 			t.Fatal(err)
 		}
-		links := playtest.URIs(p.Read(t, "/live/cam.m3u8"))
+		links := httpporttest.URIs(p.Read(t, "/live/cam.m3u8"))
 		for i, name := range []string{"low", "high"} {
 			if got := lastSegment(t, p, links[i]); got != name {
 				t.Errorf("%s leads to %q; want %q", links[i], got, name)
 			}
-			stores[3].put("/live/cam_"+name+".m3u8", playtest.Listing("cam_"+name+"-1.ts"), "/live/cam_"+name+"-1.ts", "moved")
+			stores[3].put("/live/cam_"+name+".m3u8", httpporttest.Listing("cam_"+name+"-1.ts"), "/live/cam_"+name+"-1.ts", "moved")
 			err = inner.Balancer.Drain(t.Context(), stores[i].id(), never)
 			if err != nil {
 				t.Fatal(err)
@@ -242,17 +242,17 @@ func TestPlaylistsWithoutAPublisherAreFound(t *testing.T) {
 
 func TestSegmentHasOneURIForAllViewers(t *testing.T) {
 	t.Parallel()
-	p := playtest.Start(t, playtest.Answer(func(w http.ResponseWriter, r *http.Request) {
+	p := httpporttest.Start(t, httpporttest.Answer(func(w http.ResponseWriter, r *http.Request) {
 		if !strings.HasSuffix(r.URL.Path, ".m3u8") {
 			_, _ = io.WriteString(w, r.URL.RawQuery)
 			return
 		}
 		query := r.URL.RawQuery
-		_, _ = io.WriteString(w, playtest.Listing("s-1.m4s?"+query+"&v=1", `#EXT-X-MAP:URI="s/init.mp4?`+query+`"`))
+		_, _ = io.WriteString(w, httpporttest.Listing("s-1.m4s?"+query+"&v=1", `#EXT-X-MAP:URI="s/init.mp4?`+query+`"`))
 	}))
 	first := p.Read(t, "/live/s.m3u8?hls_ctx=aaaa")
 	if second := p.Read(t, "/live/s.m3u8?hls_ctx=bbbb"); second != first {
 		t.Errorf("two viewers get\n%s\nand\n%s", first, second)
 	}
-	p.RequireBody(t, "/live/"+playtest.LastLine(first), "hls_ctx=bbbb&v=1") // SRS counts the viewer's bytes by it
+	p.RequireBody(t, "/live/"+httpporttest.LastLine(first), "hls_ctx=bbbb&v=1") // SRS counts the viewer's bytes by it
 }

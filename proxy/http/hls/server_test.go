@@ -12,25 +12,25 @@ import (
 	"time"
 
 	"srsx/lb"
-	"srsx/test/origintest"
-	"srsx/test/playtest"
-	"srsx/test/proxytest"
-	"srsx/test/waittest"
+	"srsx/test/kit/httpporttest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/proxytest"
+	"srsx/test/kit/waittest"
 )
 
 func TestMain(m *testing.M) { proxytest.VerifyMain(m) }
 
 func TestHLSPlaysThroughItsHints(t *testing.T) {
 	t.Parallel()
-	p := playtest.Start(t, origintest.Script{})
+	p := httpporttest.Start(t, origintest.Script{})
 	p.Publish(t, "s")
 	_, master := p.Do(t, http.MethodGet, "/live/s.m3u8?token=secret")
-	child := playtest.LastLine(master)
+	child := httpporttest.LastLine(master)
 	if !strings.HasPrefix(child, "/live/s.m3u8?hls_ctx=") || !strings.Contains(child, "&token=secret&srsx=") {
 		t.Fatalf("master = %q; want the child with its context, the token and a hint", master)
 	}
 	_, media := p.Do(t, http.MethodGet, child)
-	segment := playtest.LastLine(media)
+	segment := httpporttest.LastLine(media)
 	if !strings.HasPrefix(segment, "s-") || !strings.Contains(segment, ".ts?srsx=") {
 		t.Fatalf("media = %q; want segments with a hint", media)
 	}
@@ -58,13 +58,13 @@ func TestHLSPlaysThroughItsHints(t *testing.T) {
 
 func TestMovedStreamIsFollowedByPlaylists(t *testing.T) {
 	t.Parallel()
-	p := playtest.Start(t, origintest.Script{})
+	p := httpporttest.Start(t, origintest.Script{})
 	p.Publish(t, "s")
 	response, master := p.Do(t, http.MethodGet, "/live/s.m3u8")
 	if response.StatusCode != http.StatusOK {
 		t.Fatalf("master: %d", response.StatusCode)
 	}
-	child := playtest.LastLine(master)
+	child := httpporttest.LastLine(master)
 	second := origintest.Start(t, origintest.Config{})
 	p.Register(t, second)
 	if err := p.Balancer.Move(t.Context(), lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "s"}, lb.OriginID(second.Server())); err != nil {
@@ -78,12 +78,12 @@ func TestMovedStreamIsFollowedByPlaylists(t *testing.T) {
 
 func TestUnchangedPlaylistKeepsTheSession(t *testing.T) {
 	t.Parallel()
-	p := playtest.Start(t, playtest.Answer(func(w http.ResponseWriter, r *http.Request) {
+	p := httpporttest.Start(t, httpporttest.Answer(func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("If-Modified-Since") != "" {
 			w.WriteHeader(http.StatusNotModified)
 			return
 		}
-		_, _ = io.WriteString(w, playtest.Media)
+		_, _ = io.WriteString(w, httpporttest.Media)
 	}))
 	_, _ = p.Do(t, http.MethodGet, "/live/s.m3u8")
 	before := p.Router.Sessions()
@@ -99,7 +99,7 @@ func TestUnchangedPlaylistKeepsTheSession(t *testing.T) {
 
 func TestHeadOfAPlaylistPromisesNoEmptyBody(t *testing.T) {
 	t.Parallel()
-	p := playtest.Start(t, playtest.Answer(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, playtest.Media) }))
+	p := httpporttest.Start(t, httpporttest.Answer(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, httpporttest.Media) }))
 	response, _ := p.Do(t, http.MethodHead, "/live/s.m3u8")
 	if response.Header.Get("Content-Length") == "0" {
 		t.Error("HEAD says Content-Length: 0")
@@ -108,10 +108,10 @@ func TestHeadOfAPlaylistPromisesNoEmptyBody(t *testing.T) {
 
 func TestGzippedPlaylistIsReadable(t *testing.T) {
 	t.Parallel()
-	p := playtest.Start(t, playtest.Answer(func(w http.ResponseWriter, _ *http.Request) {
+	p := httpporttest.Start(t, httpporttest.Answer(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Encoding", "gzip")
 		z := gzip.NewWriter(w)
-		_, _ = io.WriteString(z, playtest.Media)
+		_, _ = io.WriteString(z, httpporttest.Media)
 		_ = z.Close()
 	}))
 	response, body := p.Do(t, http.MethodGet, "/live/s.m3u8", "Accept-Encoding", "gzip")
@@ -133,7 +133,7 @@ func TestGzippedPlaylistIsReadable(t *testing.T) {
 
 func TestPageThatIsNoPlaylistPassesUnchanged(t *testing.T) {
 	t.Parallel()
-	p := playtest.Start(t, playtest.Answer(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "<html>\nhello\n") }))
+	p := httpporttest.Start(t, httpporttest.Answer(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "<html>\nhello\n") }))
 	if _, body := p.Do(t, http.MethodGet, "/live/s.m3u8"); body != "<html>\nhello\n" {
 		t.Errorf("body became %q", body)
 	}
@@ -142,7 +142,7 @@ func TestPageThatIsNoPlaylistPassesUnchanged(t *testing.T) {
 // A listed file belongs to the origin, whatever its extension. Keys often have none.
 func TestHintedFileNeedsNoExtension(t *testing.T) {
 	t.Parallel()
-	p := playtest.Start(t, playtest.Answer(func(w http.ResponseWriter, r *http.Request) {
+	p := httpporttest.Start(t, httpporttest.Answer(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/live/s.m3u8" {
 			_, _ = io.WriteString(w, "#EXTM3U\n#EXT-X-KEY:METHOD=AES-128,URI=\"/keys/get?id=7\"\n#EXTINF:1,\ns-1.new\n")
 			return
@@ -152,7 +152,7 @@ func TestHintedFileNeedsNoExtension(t *testing.T) {
 	_, playlist := p.Do(t, http.MethodGet, "/live/s.m3u8")
 	_, key, _ := strings.Cut(playlist, `URI="`)
 	key, _, _ = strings.Cut(key, `"`)
-	for path, want := range map[string]string{key: "/keys/get?id=7", "/live/" + playtest.LastLine(playlist): "/live/s-1.new"} {
+	for path, want := range map[string]string{key: "/keys/get?id=7", "/live/" + httpporttest.LastLine(playlist): "/live/s-1.new"} {
 		if response, body := p.Do(t, http.MethodGet, path); response.StatusCode != http.StatusOK || body != want {
 			t.Errorf("%s: status %d, %q; want %s from the origin", path, response.StatusCode, body, want)
 		}
@@ -168,7 +168,7 @@ func TestHintedFileNeedsNoExtension(t *testing.T) {
 // MediaMTX and others give all playlists the same name, in a folder for each stream.
 func TestFolderOfAPlaylistNamesTheStream(t *testing.T) {
 	t.Parallel()
-	p := playtest.Start(t, playtest.Answer(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, playtest.Media) }))
+	p := httpporttest.Start(t, httpporttest.Answer(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, httpporttest.Media) }))
 	stream := func(app, name string) lb.Stream { return lb.Stream{VHost: lb.DefaultVHost, App: app, Name: name} }
 	for _, c := range []struct {
 		path string
@@ -199,7 +199,7 @@ func TestFolderOfAPlaylistNamesTheStream(t *testing.T) {
 func TestManifestPassesUnchanged(t *testing.T) {
 	t.Parallel()
 	const manifest = `<?xml version="1.0"?><MPD><BaseURL>s/</BaseURL></MPD>`
-	p := playtest.Start(t, playtest.Answer(func(w http.ResponseWriter, _ *http.Request) {
+	p := httpporttest.Start(t, httpporttest.Answer(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/dash+xml")
 		_, _ = io.WriteString(w, manifest)
 	}))
@@ -216,7 +216,7 @@ func TestManifestPassesUnchanged(t *testing.T) {
 // A player asks for several playlists at once when it starts.
 func TestViewerIsOneSession(t *testing.T) {
 	t.Parallel()
-	p := playtest.Start(t, playtest.Answer(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, playtest.Media) }))
+	p := httpporttest.Start(t, httpporttest.Answer(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, httpporttest.Media) }))
 	var asking sync.WaitGroup
 	for range 20 {
 		asking.Go(func() {
@@ -240,7 +240,7 @@ func TestLongSegmentsPassWhole(t *testing.T) {
 	content := make([]byte, 3<<20)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(content)
 	var conns sync.Map
-	p := playtest.Start(t, playtest.Answer(func(w http.ResponseWriter, r *http.Request) {
+	p := httpporttest.Start(t, httpporttest.Answer(func(w http.ResponseWriter, r *http.Request) {
 		conns.Store(r.RemoteAddr, true)
 		w.Header().Set("Content-Length", strconv.Itoa(len(content)))
 		_, _ = w.Write(content)
@@ -248,7 +248,7 @@ func TestLongSegmentsPassWhole(t *testing.T) {
 	p.Place(t, "s")
 	conn, in := p.Raw(t, "")
 	for range 5 {
-		if status, body := playtest.Ask(t, conn, in, "/live/s-1.m4s"); status != http.StatusOK || body != string(content) {
+		if status, body := httpporttest.Ask(t, conn, in, "/live/s-1.m4s"); status != http.StatusOK || body != string(content) {
 			t.Fatalf("status %d, %d bytes; want all %d as they were", status, len(body), len(content))
 		}
 	}
@@ -262,7 +262,7 @@ func TestLongSegmentsPassWhole(t *testing.T) {
 func TestRangesAndConditionsPass(t *testing.T) {
 	t.Parallel()
 	content := strings.Repeat("0123456789", 1000)
-	p := playtest.Start(t, playtest.File(content))
+	p := httpporttest.Start(t, httpporttest.File(content))
 	p.Place(t, "s")
 	past := time.Unix(1e9-1000, 0).UTC().Format(http.TimeFormat)
 	future := time.Unix(1e9+1000, 0).UTC().Format(http.TimeFormat)
@@ -306,7 +306,7 @@ func TestRangesAndConditionsPass(t *testing.T) {
 // Hints change a playlist's bytes, so ranges and strong ETags do not apply. Revalidation does.
 func TestPlaylistsSupportRevalidationButNoRanges(t *testing.T) {
 	t.Parallel()
-	p := playtest.Start(t, playtest.File(playtest.Media))
+	p := httpporttest.Start(t, httpporttest.File(httpporttest.Media))
 	response, whole := p.Do(t, http.MethodGet, "/live/s.m3u8", "Range", "bytes=0-4", "If-Range", `"tag"`)
 	if response.StatusCode != http.StatusOK || !strings.Contains(whole, "srsx=") || response.Header.Get("Accept-Ranges") != "" {
 		t.Errorf("range of a playlist: status %d, %v, %q; want all of it", response.StatusCode, response.Header, whole)

@@ -19,8 +19,8 @@ import (
 	"srsx/proxy/session/access"
 	"srsx/proxy/session/routing"
 	"srsx/proxy/transport/hop"
-	"srsx/test/origintest"
-	"srsx/test/playtest"
+	"srsx/test/kit/httpporttest"
+	"srsx/test/kit/origintest"
 )
 
 var never time.Time
@@ -39,7 +39,7 @@ func requestsAt(stores []*store) (n int) {
 
 func TestRecordingsComeFromTheOriginThatHasThem(t *testing.T) {
 	t.Parallel()
-	inEachRole(t, startStores, nil, func(t *testing.T, p, inner *playtest.Peer, stores []*store) {
+	inEachRole(t, startStores, nil, func(t *testing.T, p, inner *httpporttest.Peer, stores []*store) {
 		t.Helper()
 		publishAt(t, inner, "again", stores[0])
 		for _, form := range []string{
@@ -65,7 +65,7 @@ func TestRecordingsComeFromTheOriginThatHasThem(t *testing.T) {
 
 func TestGuessedRecordingsReachOneOrigin(t *testing.T) {
 	t.Parallel()
-	inEachRole(t, startStores, nil, func(t *testing.T, p, inner *playtest.Peer, stores []*store) {
+	inEachRole(t, startStores, nil, func(t *testing.T, p, inner *httpporttest.Peer, stores []*store) {
 		t.Helper()
 		const guesses, guessers = 200, 20
 		publishAt(t, inner, "cam", stores[2])
@@ -138,7 +138,7 @@ func keyFor(pattern, key string) access.Rule {
 func TestRuleOfAStreamGuardsItsRecordings(t *testing.T) {
 	t.Parallel()
 	inEachRole(t, startStores, guardedBy(keyFor("live/cam", "k"), keyFor("paid/*", "other"), access.Rule{}),
-		func(t *testing.T, p, _ *playtest.Peer, stores []*store) {
+		func(t *testing.T, p, _ *httpporttest.Peer, stores []*store) {
 			t.Helper()
 			for file, want := range map[string][2]int{ // without and with the key
 				"/live/cam.1700000000000.mp4":               {403, 200},
@@ -167,17 +167,17 @@ func TestRuleOfAStreamGuardsItsRecordings(t *testing.T) {
 
 func TestEdgeServesSegmentsThatAnotherHasListed(t *testing.T) {
 	t.Parallel()
-	origin := startStore(t, "/live/cam.m3u8", playtest.Listing("cam-1.ts"), "/live/cam-1.ts", "media", "/live/cam/video-7.m4s", "dash")
-	with := playtest.Setup{Origins: []*origintest.Origin{origin.Origin}}
-	with.Upstream = playtest.StartWith(t, with)
+	origin := startStore(t, "/live/cam.m3u8", httpporttest.Listing("cam-1.ts"), "/live/cam-1.ts", "media", "/live/cam/video-7.m4s", "dash")
+	with := httpporttest.Setup{Origins: []*origintest.Origin{origin.Origin}}
+	with.Upstream = httpporttest.StartWith(t, with)
 	publishAt(t, with.Upstream, "cam", origin)
 	with.Change = func(c *httpstream.Config) {
-		playtest.AsEdge(c)
+		httpporttest.AsEdge(c)
 		c.HoldTime = time.Hour
 	}
-	listed := "/live/" + playtest.LastLine(playtest.StartWith(t, with).Read(t, "/live/cam.m3u8"))
+	listed := "/live/" + httpporttest.LastLine(httpporttest.StartWith(t, with).Read(t, "/live/cam.m3u8"))
 	for file, want := range map[string]string{listed: "media", "/live/cam/video-7.m4s": "dash"} {
-		cold := playtest.StartWith(t, with)
+		cold := httpporttest.StartWith(t, with)
 		cold.RequireBody(t, file, want)
 		if response, _ := cold.Do(t, http.MethodGet, file); response.Header.Get("X-Cache") != "HIT" || !hasSession(cold, "hls", "cam") {
 			t.Errorf("%s again: %v, sessions %+v; want a hit for a viewer of cam", file, response.Header, cold.Router.Sessions())
@@ -196,16 +196,16 @@ func TestGuardedStreamIsPrivateToCachesInFront(t *testing.T) {
 		t.Helper()
 		s := startStore(t)
 		for _, name := range []string{"open", "keyed", "studio"} {
-			s.put("/live/"+name+".m3u8", playtest.Listing(name+"-1.ts"), "/live/"+name+"-1.ts", "media",
+			s.put("/live/"+name+".m3u8", httpporttest.Listing(name+"-1.ts"), "/live/"+name+"-1.ts", "media",
 				"/live/"+name+".mpd", "<MPD/>", "/live/"+name+"/video-1.m4s", "media")
 		}
 		return []*store{s}
 	}
 	rules := guardedBy(studio, keyFor("live/keyed", "k"), access.Rule{Match: []access.Pattern{access.NewPattern("live/open")}})
-	inEachRole(t, start, rules, func(t *testing.T, p, _ *playtest.Peer, _ []*store) {
+	inEachRole(t, start, rules, func(t *testing.T, p, _ *httpporttest.Peer, _ []*store) {
 		t.Helper()
 		for name, want := range map[string][]bool{"open": {false, false, false}, "keyed": {false, true, true}, "studio": {true, true, true}} {
-			link := "/live/" + playtest.LastLine(p.Read(t, "/live/"+name+".m3u8?key=k"))
+			link := "/live/" + httpporttest.LastLine(p.Read(t, "/live/"+name+".m3u8?key=k"))
 			var got []bool
 			for _, file := range []string{link, "/live/" + name + ".mpd?key=k", "/live/" + name + "/video-1.m4s"} {
 				response, _ := p.Do(t, http.MethodGet, file, hop.Header, "a-viewer-may-send-it")
@@ -225,12 +225,12 @@ func TestSearchStaysInThePoolOfTheStream(t *testing.T) {
 	t.Parallel()
 	stores := startStores(t)
 	stores[3].put("/live/cam.1700000000000.mp4", "another customer's")
-	p := playtest.StartWith(t, playtest.Setup{Origins: []*origintest.Origin{stores[0].Origin}, Change: func(c *httpstream.Config) {
+	p := httpporttest.StartWith(t, httpporttest.Setup{Origins: []*origintest.Origin{stores[0].Origin}, Change: func(c *httpstream.Config) {
 		c.Finder = pooled{c.Finder}
 	}})
 	p.Place(t, "cam")
 	for i, s := range stores[1:] {
-		o := playtest.Static(s.Origin)
+		o := httpporttest.Static(s.Origin)
 		o.Labels = []string{[]string{"ours", "ours", "theirs"}[i]}
 		err := p.Balancer.Register(t.Context(), lb.Registration{Origin: o})
 		if err != nil {

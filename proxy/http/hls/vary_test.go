@@ -6,17 +6,17 @@ import (
 	"strings"
 	"testing"
 
-	"srsx/test/playtest"
+	"srsx/test/kit/httpporttest"
 )
 
 func TestViewersGetTheVariantOfTheirHeader(t *testing.T) {
 	t.Parallel()
-	p := startEdge(t, playtest.Answer(func(w http.ResponseWriter, r *http.Request) {
+	p := startEdge(t, httpporttest.Answer(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Vary", "Accept-Encoding, origin, cookie")
 		w.Header().Set("Set-Cookie", "seen=1")
 		switch cookie := r.Header.Get("Cookie"); r.URL.Path {
 		case "/live/s.m3u8":
-			_, _ = io.WriteString(w, playtest.Listing("s-1.ts", "#FOR:"+cookie+";"))
+			_, _ = io.WriteString(w, httpporttest.Listing("s-1.ts", "#FOR:"+cookie+";"))
 		case "/live/s-1.ts":
 			_, _ = io.WriteString(w, cookie)
 		default:
@@ -25,7 +25,7 @@ func TestViewersGetTheVariantOfTheirHeader(t *testing.T) {
 	}))
 	for _, cookie := range []string{"u=a", "u=b", "", "u=a"} {
 		response, playlist := p.Do(t, http.MethodGet, "/live/s.m3u8", "Cookie", cookie)
-		_, segment := p.Do(t, http.MethodGet, "/live/"+playtest.LastLine(playlist), "Cookie", cookie)
+		_, segment := p.Do(t, http.MethodGet, "/live/"+httpporttest.LastLine(playlist), "Cookie", cookie)
 		if !strings.Contains(playlist, "#FOR:"+cookie+";") || segment != cookie {
 			t.Errorf("cookie %q gets %q and %q", cookie, playlist, segment)
 		}

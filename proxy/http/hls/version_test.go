@@ -6,9 +6,9 @@ import (
 	"regexp"
 	"testing"
 
-	"srsx/test/origintest"
-	"srsx/test/playtest"
-	"srsx/test/waittest"
+	"srsx/test/kit/httpporttest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/waittest"
 )
 
 func TestFilesThatChangeUnderTheirName(t *testing.T) {
@@ -27,7 +27,7 @@ func TestFilesThatChangeUnderTheirName(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			origin := startStore(t, "/live/s.m3u8", c.before, "/live/f.mp4", "old")
-			p := playtest.StartWith(t, playtest.Setup{Origins: []*origintest.Origin{origin.Origin}, Change: playtest.Caching})
+			p := httpporttest.StartWith(t, httpporttest.Setup{Origins: []*origintest.Origin{origin.Origin}, Change: httpporttest.Caching})
 			link := func() string {
 				return "/live/" + regexp.MustCompile(`f\.mp4[^"\n]*`).FindString(p.Read(t, "/live/s.m3u8"))
 			}

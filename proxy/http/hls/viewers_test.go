@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"srsx/test/playtest"
+	"srsx/test/kit/httpporttest"
 )
 
 // The origins here repeat each viewer's query, as SRS does with its hls_ctx and MediaMTX with its session.
@@ -24,7 +24,7 @@ func TestViewersOfOnePlaylistGetOnlyTheirOwnQuery(t *testing.T) {
 		repeats  int
 	}{"hls_ctx": {segments, 0}, "token": {segments, 1}, "session": {segments + parts, 3}} {
 		var sequence atomic.Int64
-		p := playtest.Start(t, playtest.Answer(func(w http.ResponseWriter, r *http.Request) {
+		p := httpporttest.Start(t, httpporttest.Answer(func(w http.ResponseWriter, r *http.Request) {
 			switch {
 			case strings.Contains(r.URL.RawQuery, "refused"):
 				w.WriteHeader(http.StatusForbidden)

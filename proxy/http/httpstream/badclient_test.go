@@ -15,17 +15,17 @@ import (
 
 	"srsx/proxy/http/httpstream"
 	"srsx/proxy/transport/hop"
-	"srsx/test/origintest"
-	"srsx/test/playtest"
-	"srsx/test/proxytest"
-	"srsx/test/waittest"
+	"srsx/test/kit/httpporttest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/proxytest"
+	"srsx/test/kit/waittest"
 )
 
 // smuggled follows each malformed request: it must not be served.
 const smuggled = "GET /smuggled/x.flv HTTP/1.1\r\nHost: h\r\n\r\n"
 
 func TestMalformedRequestsAreRefusedAndTheConnectionEnds(t *testing.T) {
-	p := playtest.Start(t, origintest.Script{})
+	p := httpporttest.Start(t, origintest.Script{})
 	before := proxytest.Measure(t)
 	for name, c := range map[string]struct {
 		sent string
@@ -87,7 +87,7 @@ func TestMalformedRequestsAreRefusedAndTheConnectionEnds(t *testing.T) {
 
 // sendMalformed returns the status of the only answer, and an error if another
 // follows.
-func sendMalformed(t *testing.T, p *playtest.Peer, sent string) (status int, err error) {
+func sendMalformed(t *testing.T, p *httpporttest.Peer, sent string) (status int, err error) {
 	t.Helper()
 	conn, err := net.Dial("tcp", strings.TrimPrefix(p.URL, "http://"))
 	if err != nil {
@@ -114,7 +114,7 @@ func sendMalformed(t *testing.T, p *playtest.Peer, sent string) (status int, err
 
 func TestOtherMethodsAreRefused(t *testing.T) {
 	t.Parallel()
-	p := playtest.Start(t, origintest.Script{})
+	p := httpporttest.Start(t, origintest.Script{})
 	for _, line := range []string{
 		"POST /live/s.flv", "PUT /live/s.flv", "DELETE /live/s.m3u8", "TRACE /", "CONNECT h:443", "get /", "PRI /", "A-B_C /",
 	} {
@@ -131,7 +131,7 @@ func TestOtherMethodsAreRefused(t *testing.T) {
 
 func TestPathsThatNameNothingAreNotFound(t *testing.T) {
 	t.Parallel()
-	p := playtest.Start(t, origintest.Script{})
+	p := httpporttest.Start(t, origintest.Script{})
 	for _, path := range []string{
 		"/../../etc/passwd", "/%2e%2e/%2e%2e/etc/passwd", "/..%2f..%2fetc%2fpasswd", `/..\..\etc\passwd`, "/%5c..%5cetc", "//etc/passwd",
 		"/a%00b", "/index.html%00.flv", "/live/%00.flv", "/live/..%2f..%2fx.flv", "/live/../x.flv", "/live/../../x.m3u8", "/live/./x.flv",
@@ -151,7 +151,7 @@ func TestPathsThatNameNothingAreNotFound(t *testing.T) {
 
 func TestLoopOfPeersIsRefused(t *testing.T) {
 	t.Parallel()
-	p := playtest.Start(t, playtest.Answer(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, playtest.Media) }))
+	p := httpporttest.Start(t, httpporttest.Answer(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, httpporttest.Media) }))
 	for _, path := range []string{"/live/s.flv", "/live/s.m3u8", "/live/s-1.m4s"} {
 		for mark, want := range map[string]int{"n1": 508, "a, n1 ,b": 508, strings.Repeat("a,", 9): 508, strings.Repeat("x", 2000): 508} {
 			if response, _ := p.Do(t, http.MethodGet, path, hop.Header, mark); response.StatusCode != want {
@@ -169,7 +169,7 @@ func TestLoopOfPeersIsRefused(t *testing.T) {
 
 func TestAbsoluteTargetIsAccepted(t *testing.T) {
 	t.Parallel()
-	p := playtest.Start(t, playtest.Answer(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "media") }))
+	p := httpporttest.Start(t, httpporttest.Answer(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "media") }))
 	_, reader := p.Raw(t, "GET http://cdn.example.com/live/s.flv?a=b HTTP/1.1\r\nHost: other.example.com\r\n\r\n")
 	response, err := http.ReadResponse(reader, nil) //nolint:bodyclose // ends with the connection
 	if err != nil || response.StatusCode != http.StatusOK {
@@ -187,7 +187,7 @@ func shortClientTimeouts(c *httpstream.Config) {
 }
 
 func TestHeaderHasToComeInTime(t *testing.T) {
-	p := playtest.StartWith(t, playtest.Setup{Origins: []*origintest.Origin{origintest.Start(t, origintest.Config{})}, Change: shortClientTimeouts})
+	p := httpporttest.StartWith(t, httpporttest.Setup{Origins: []*origintest.Origin{origintest.Start(t, origintest.Config{})}, Change: shortClientTimeouts})
 	before := proxytest.Measure(t)
 	for name, next := range map[string]string{"silence": "", "a byte now and then": "x"} {
 		conn, reader := p.Raw(t, strings.Repeat("G", len(next)))
@@ -219,7 +219,7 @@ func TestHeaderHasToComeInTime(t *testing.T) {
 
 func TestIdleConnectionIsClosed(t *testing.T) {
 	t.Parallel()
-	p := playtest.StartWith(t, playtest.Setup{Origins: []*origintest.Origin{origintest.Start(t, origintest.Config{})}, Change: shortClientTimeouts})
+	p := httpporttest.StartWith(t, httpporttest.Setup{Origins: []*origintest.Origin{origintest.Start(t, origintest.Config{})}, Change: shortClientTimeouts})
 	_, reader := p.Raw(t, "GET / HTTP/1.1\r\nHost: h\r\n\r\n")
 	response, err := http.ReadResponse(reader, nil) //nolint:bodyclose // ends with the connection
 	if err != nil {
@@ -238,7 +238,7 @@ func TestIdleConnectionIsClosed(t *testing.T) {
 func TestHealthChecksLeaveNoLine(t *testing.T) {
 	var log bytes.Buffer
 	t.Run("peer", func(t *testing.T) {
-		p := playtest.StartWith(t, playtest.Setup{Origins: []*origintest.Origin{origintest.Start(t, origintest.Config{})}, Change: func(c *httpstream.Config) {
+		p := httpporttest.StartWith(t, httpporttest.Setup{Origins: []*origintest.Origin{origintest.Start(t, origintest.Config{})}, Change: func(c *httpstream.Config) {
 			c.Log = slog.New(slog.NewTextHandler(&log, nil))
 		}})
 		for _, check := range []string{"", "\r\n", "OPTIONS / HTTP/1.0\r\n\r\n", "HEAD / HTTP/1.0\r\n\r\n", "GET /a/health HTTP/1.1\r\nHost: h\r\n\r\n"} {

@@ -9,14 +9,14 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy/http/httpstream"
-	"srsx/test/origintest"
-	"srsx/test/playtest"
-	"srsx/test/waittest"
+	"srsx/test/kit/httpporttest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/waittest"
 )
 
 // rawOrigin sends the same bytes for each request. Then it closes, or stays silent.
 func rawOrigin(text string, silent bool) origintest.Script { //nolint:revive // two kinds of end
-	return playtest.Answer(func(w http.ResponseWriter, _ *http.Request) {
+	return httpporttest.Answer(func(w http.ResponseWriter, _ *http.Request) {
 		conn, _, err := http.NewResponseController(w).Hijack()
 		if err != nil {
 			return
@@ -33,7 +33,7 @@ func TestBadOriginsBecomeOneClearError(t *testing.T) {
 	const ok, broken = 200, -1 // broken: a 200 whose body breaks off
 	head := "HTTP/1.1 200 OK\r\nContent-Length: 1000\r\n\r\n"
 	half := head + "#EXTM3U\n#EXTINF:1,\ns-1.ts\n"
-	var peers []*playtest.Peer
+	var peers []*httpporttest.Peer
 	var cases []func()
 	for name, c := range map[string]struct {
 		script                  origintest.Script
@@ -56,11 +56,11 @@ func TestBadOriginsBecomeOneClearError(t *testing.T) {
 		"a body byte by byte":   {dribble(head+"#EXTM3U\n", "\n"), ok, broken, 504},
 		"a header byte by byte": {dribble("HTTP/1.1 200 OK\r\n", "A: b\r\n"), 504, 504, 504},
 	} {
-		with := playtest.Setup{Origins: []*origintest.Origin{origintest.Start(t, origintest.Config{Script: c.script})}}
+		with := httpporttest.Setup{Origins: []*origintest.Origin{origintest.Start(t, origintest.Config{Script: c.script})}}
 		if c.playlist == http.StatusGatewayTimeout || c.playlist == http.StatusNotFound { // only a timeout ends these
 			with.Change = shortOriginTimeout
 		}
-		p := playtest.StartWith(t, with)
+		p := httpporttest.StartWith(t, with)
 		p.Place(t, "s")
 		peers = append(peers, p)
 		cases = append(cases, func() {
@@ -79,7 +79,7 @@ func TestBadOriginsBecomeOneClearError(t *testing.T) {
 			}
 		})
 	}
-	playtest.RunWithoutLeaks(t, peers, cases)
+	httpporttest.RunWithoutLeaks(t, peers, cases)
 }
 
 func shortOriginTimeout(c *httpstream.Config) {
@@ -89,7 +89,7 @@ func shortOriginTimeout(c *httpstream.Config) {
 
 // dribble is an origin that sends head and then repeats a short text slowly.
 func dribble(head, little string) origintest.Script {
-	return playtest.Answer(func(w http.ResponseWriter, _ *http.Request) {
+	return httpporttest.Answer(func(w http.ResponseWriter, _ *http.Request) {
 		conn, _, err := http.NewResponseController(w).Hijack()
 		if err != nil {
 			return
@@ -107,7 +107,7 @@ func dribble(head, little string) origintest.Script {
 
 func TestNoOriginIsRetryable(t *testing.T) {
 	t.Parallel()
-	p := playtest.StartWith(t, playtest.Setup{Origins: []*origintest.Origin{origintest.Start(t, origintest.Config{})}, Place: 100 * time.Millisecond})
+	p := httpporttest.StartWith(t, httpporttest.Setup{Origins: []*origintest.Origin{origintest.Start(t, origintest.Config{})}, Place: 100 * time.Millisecond})
 	if err := p.Balancer.Remove(t.Context(), lb.OriginID(p.Origin.Server())); err != nil {
 		t.Fatal(err)
 	}

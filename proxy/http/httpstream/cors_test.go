@@ -7,14 +7,14 @@ import (
 	"strings"
 	"testing"
 
-	"srsx/test/playtest"
+	"srsx/test/kit/httpporttest"
 )
 
 const page = "https://page.example"
 
 func TestCORSAllowsAnySiteUnlessTheOriginDecides(t *testing.T) {
 	t.Parallel()
-	p := playtest.Start(t, playtest.Answer(playtest.Playlist(playtest.Media)))
+	p := httpporttest.Start(t, httpporttest.Answer(httpporttest.Playlist(httpporttest.Media)))
 	p.Place(t, "s")
 	for _, path := range []string{"/live/s.flv", "/live/s.m3u8", "/live/s-1.m4s", "/", "/no/such.file", "/s.flv"} {
 		response, _ := p.Do(t, http.MethodGet, path, "Origin", page)
@@ -29,7 +29,7 @@ func TestCORSAllowsAnySiteUnlessTheOriginDecides(t *testing.T) {
 	}
 }
 
-func requireCORS(t *testing.T, what string, got playtest.Reply, site string) {
+func requireCORS(t *testing.T, what string, got httpporttest.Reply, site string) {
 	t.Helper()
 	hasCredentials := got.Header.Get("Access-Control-Allow-Credentials") == "true"
 	if !slices.Equal(got.Header.Values("Access-Control-Allow-Origin"), []string{site}) || hasCredentials == (site == "*") {
@@ -47,9 +47,9 @@ func TestCORSOfTheOriginPasses(t *testing.T) {
 			w.Header().Set("Access-Control-Allow-Origin", site)
 			w.Header().Set("Access-Control-Allow-Credentials", "true")
 		}
-		_, _ = io.WriteString(w, playtest.Listing("s-1.ts"))
+		_, _ = io.WriteString(w, httpporttest.Listing("s-1.ts"))
 	}
-	playtest.InEachRole(t, origin, nil, func(t *testing.T, p *playtest.Peer) {
+	httpporttest.InEachRole(t, origin, nil, func(t *testing.T, p *httpporttest.Peer) {
 		t.Helper()
 		response, _ := p.Do(t, http.MethodOptions, "/live/s.m3u8", "Origin", page)
 		requireCORS(t, "preflight", response, page)
@@ -60,7 +60,7 @@ func TestCORSOfTheOriginPasses(t *testing.T) {
 			for site, want := range map[string]string{page: page, "https://b.example": "https://b.example", "https://foreign.test": "*"} {
 				response, text := p.Do(t, http.MethodGet, dir+"s.m3u8", "Origin", site)
 				requireCORS(t, dir+"playlist", response, want)
-				response, _ = p.Do(t, http.MethodGet, dir+playtest.LastLine(text), "Origin", site)
+				response, _ = p.Do(t, http.MethodGet, dir+httpporttest.LastLine(text), "Origin", site)
 				requireCORS(t, dir+"segment", response, want)
 			}
 		}

@@ -11,10 +11,10 @@ import (
 	"srsx/proxy/inet"
 	"srsx/proxy/ratelimit"
 	"srsx/proxy/transport/listen"
-	"srsx/test/origintest"
-	"srsx/test/playtest"
-	"srsx/test/tlstest"
-	"srsx/test/waittest"
+	"srsx/test/kit/httpporttest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/tlstest"
+	"srsx/test/kit/waittest"
 )
 
 // forwarded are the headers by which origins learn the client's address.
@@ -117,7 +117,7 @@ func TestPipelinedRequestsWithTLSBehindABalancer(t *testing.T) {
 
 	trusted, _ := inet.ParseNetworks("127.0.0.1")
 	site := tlstest.NewSite(t)
-	p := playtest.StartWith(t, playtest.Setup{
+	p := httpporttest.StartWith(t, httpporttest.Setup{
 		Origins: []*origintest.Origin{origintest.Start(t, origintest.Config{})}, Listen: listen.Config{Trusted: trusted, TLS: site.Server},
 	})
 
@@ -141,7 +141,7 @@ func TestPipelinedRequestsWithTLSBehindABalancer(t *testing.T) {
 }
 
 // startTrusting runs a peer that trusts the proxies of one network.
-func startTrusting(t *testing.T, network string, limits ratelimit.Limits) *playtest.Peer {
+func startTrusting(t *testing.T, network string, limits ratelimit.Limits) *httpporttest.Peer {
 	t.Helper()
 	var trusted inet.Networks
 	if network != "" {
@@ -151,15 +151,15 @@ func startTrusting(t *testing.T, network string, limits ratelimit.Limits) *playt
 			t.Fatal(err)
 		}
 	}
-	origin := origintest.Start(t, origintest.Config{Script: playtest.Answer(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, playtest.Media) })})
-	return playtest.StartWith(t, playtest.Setup{
+	origin := origintest.Start(t, origintest.Config{Script: httpporttest.Answer(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, httpporttest.Media) })})
+	return httpporttest.StartWith(t, httpporttest.Setup{
 		Origins: []*origintest.Origin{origin}, Limits: limits, Listen: listen.Config{Trusted: trusted},
 		Change: func(c *httpstream.Config) { c.Trusted = trusted },
 	})
 }
 
 // statusOf sends a request by hand and returns the answer's status.
-func statusOf(t *testing.T, p *playtest.Peer, sent string) int {
+func statusOf(t *testing.T, p *httpporttest.Peer, sent string) int {
 	t.Helper()
 	conn, reader := p.Raw(t, sent)
 	defer conn.Close()

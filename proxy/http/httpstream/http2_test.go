@@ -8,27 +8,27 @@ import (
 
 	"srsx/proxy/http/httpstream"
 	"srsx/proxy/transport/listen"
-	"srsx/test/origintest"
-	"srsx/test/playtest"
-	"srsx/test/proxytest"
-	"srsx/test/waittest"
+	"srsx/test/kit/httpporttest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/proxytest"
+	"srsx/test/kit/waittest"
 )
 
-func startHTTP2(t *testing.T, script origintest.Script, with playtest.Setup) *playtest.Peer {
+func startHTTP2(t *testing.T, script origintest.Script, with httpporttest.Setup) *httpporttest.Peer {
 	t.Helper()
 	with.HTTP2 = true
 	with.Origins = []*origintest.Origin{origintest.Start(t, origintest.Config{Script: script})}
-	p := playtest.StartWith(t, with)
+	p := httpporttest.StartWith(t, with)
 	p.Place(t, "s")
 	return p
 }
 
 func TestHTTP2AnswersAsHTTP1Does(t *testing.T) {
 	t.Parallel()
-	script := playtest.File(strings.Repeat("0123456789", 20_000))
+	script := httpporttest.File(strings.Repeat("0123456789", 20_000))
 
-	for _, role := range []func(*httpstream.Config){nil, playtest.Caching} {
-		two := startHTTP2(t, script, playtest.Setup{Change: role})
+	for _, role := range []func(*httpstream.Config){nil, httpporttest.Caching} {
+		two := startHTTP2(t, script, httpporttest.Setup{Change: role})
 		one := *two
 		one.URL = strings.Replace(two.URL, "https", "http", 1)
 		one.Client = &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
@@ -60,10 +60,10 @@ func TestHTTP2AnswersAsHTTP1Does(t *testing.T) {
 
 func TestHTTP2ResetsAnIncompleteBody(t *testing.T) {
 	t.Parallel()
-	p := startHTTP2(t, playtest.Answer(func(w http.ResponseWriter, _ *http.Request) {
+	p := startHTTP2(t, httpporttest.Answer(func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = w.Write(make([]byte, 100_000))
 		panic(http.ErrAbortHandler)
-	}), playtest.Setup{})
+	}), httpporttest.Setup{})
 
 	for _, path := range []string{"/live/s-1.m4s", "/live/s.mp3"} {
 		if _, body, err := p.Try(t, http.MethodGet, path); err == nil || !strings.Contains(err.Error(), "stream error") {
@@ -77,7 +77,7 @@ func TestHTTP2EndsOnlyTheStreamOfAStalledViewer(t *testing.T) {
 
 	for _, path := range []string{"/live/s.flv", "/live/s-1.m4s"} {
 		script, done := endless(strings.Repeat("seg.ts\n", 1000))
-		p := startHTTP2(t, script, playtest.Setup{
+		p := startHTTP2(t, script, httpporttest.Setup{
 			Listen: listen.Config{ConnRate: 0.001}, // it refuses a second connection
 			Change: func(c *httpstream.Config) { c.WriteTimeout = waittest.Short },
 		})
@@ -91,7 +91,7 @@ func TestHTTP2EndsOnlyTheStreamOfAStalledViewer(t *testing.T) {
 }
 
 func TestHTTP2RequestsCountAsConnections(t *testing.T) {
-	p := startHTTP2(t, origintest.Script{}, playtest.Setup{Listen: listen.Config{MaxConnsPerAddr: 2}})
+	p := startHTTP2(t, origintest.Script{}, httpporttest.Setup{Listen: listen.Config{MaxConnsPerAddr: 2}})
 	p.Publish(t, "s")
 	before := proxytest.Measure(t)
 

@@ -9,17 +9,17 @@ import (
 	"strings"
 	"testing"
 
-	"srsx/test/origintest"
-	"srsx/test/playtest"
-	"srsx/test/proxytest"
-	"srsx/test/waittest"
+	"srsx/test/kit/httpporttest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/proxytest"
+	"srsx/test/kit/waittest"
 )
 
 func TestMain(m *testing.M) { proxytest.VerifyMain(m) }
 
 func TestOriginsStatusPassesBack(t *testing.T) {
 	t.Parallel()
-	p := playtest.Start(t, origintest.Script{HTTP: func(w http.ResponseWriter, r *http.Request) bool {
+	p := httpporttest.Start(t, origintest.Script{HTTP: func(w http.ResponseWriter, r *http.Request) bool {
 		if strings.HasPrefix(r.URL.Path, "/live/denied.") {
 			w.Header().Set("WWW-Authenticate", "Bearer")
 			http.Error(w, "not you", http.StatusForbidden)
@@ -46,8 +46,8 @@ func TestOriginsStatusPassesBack(t *testing.T) {
 
 func TestOriginAddressIsHidden(t *testing.T) {
 	t.Parallel()
-	p := playtest.Start(t, playtest.Answer(func(w http.ResponseWriter, r *http.Request) {
-		own := playtest.LocalAddr(r)
+	p := httpporttest.Start(t, httpporttest.Answer(func(w http.ResponseWriter, r *http.Request) {
+		own := httpporttest.LocalAddr(r)
 		h := w.Header()
 		for _, name := range []string{"X-Served-By", "Link", "Alt-Svc", "X-Host", "Refresh"} {
 			h.Set(name, `<http://`+own+`/x>; rel="y"`)
@@ -93,7 +93,7 @@ func TestOriginAddressIsHidden(t *testing.T) {
 
 func TestRequestTargetReachesTheOriginByteForByte(t *testing.T) {
 	t.Parallel()
-	p := playtest.Start(t, playtest.Answer(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, playtest.Media) }))
+	p := httpporttest.Start(t, httpporttest.Answer(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, httpporttest.Media) }))
 	for sent, want := range map[string]string{
 		"/live/s.flv?token=a%2Bb&x&y=":         "",
 		"/live/s.flv?a&&b=%zz":                 "",
@@ -139,15 +139,15 @@ func TestKeepAliveOnBothSides(t *testing.T) {
 		script  origintest.Script
 		origins int // connections to the origin
 	}{
-		"an origin that keeps them":    {playtest.File("segment"), 1},
+		"an origin that keeps them":    {httpporttest.File("segment"), 1},
 		"an origin that does not, SRS": {origintest.Script{}, requests},
 	} {
-		p := playtest.Start(t, c.script)
+		p := httpporttest.Start(t, c.script)
 		p.Publish(t, "s")
 		p.Place(t, "s")
 		conn, in := p.Raw(t, "")
 		for n := range requests {
-			if status, body := playtest.Ask(t, conn, in, fmt.Sprintf("/live/s-%d.ts?hls_ctx=x", n)); status != http.StatusOK || body == "" {
+			if status, body := httpporttest.Ask(t, conn, in, fmt.Sprintf("/live/s-%d.ts?hls_ctx=x", n)); status != http.StatusOK || body == "" {
 				t.Fatalf("segment %d: status %d, %d bytes", n, status, len(body))
 			}
 		}
@@ -160,7 +160,7 @@ func TestKeepAliveOnBothSides(t *testing.T) {
 func TestBodiesAreStreamed(t *testing.T) {
 	t.Parallel()
 	release := make(chan struct{})
-	p := playtest.Start(t, playtest.Answer(func(w http.ResponseWriter, _ *http.Request) {
+	p := httpporttest.Start(t, httpporttest.Answer(func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = io.WriteString(w, "first")
 		_ = http.NewResponseController(w).Flush()
 		<-release
@@ -184,7 +184,7 @@ func TestBodiesAreStreamed(t *testing.T) {
 // An HTTP/1.0 client cannot take chunks, and knows the end by the close.
 func TestHTTP10ClientsGetNoChunks(t *testing.T) {
 	t.Parallel()
-	p := playtest.Start(t, playtest.Answer(func(w http.ResponseWriter, r *http.Request) {
+	p := httpporttest.Start(t, httpporttest.Answer(func(w http.ResponseWriter, r *http.Request) {
 		for range 3 {
 			_, _ = io.WriteString(w, "#EXTM3U "+r.URL.Path)
 			_ = http.NewResponseController(w).Flush()

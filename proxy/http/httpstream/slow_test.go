@@ -10,16 +10,16 @@ import (
 	"time"
 
 	"srsx/proxy/http/httpstream"
-	"srsx/test/origintest"
-	"srsx/test/playtest"
-	"srsx/test/proxytest"
-	"srsx/test/waittest"
+	"srsx/test/kit/httpporttest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/proxytest"
+	"srsx/test/kit/waittest"
 )
 
 // endless is an origin with endless bodies. done receives the path when a connection closes.
 func endless(piece string) (script origintest.Script, done chan string) {
 	done = make(chan string, 10)
-	return playtest.Answer(func(w http.ResponseWriter, r *http.Request) {
+	return httpporttest.Answer(func(w http.ResponseWriter, r *http.Request) {
 		if strings.HasSuffix(r.URL.Path, ".m4s") {
 			w.Header().Set("Content-Length", strconv.Itoa(1<<40))
 		}
@@ -37,7 +37,7 @@ func TestStalledClientReleasesTheOrigin(t *testing.T) {
 	for _, path := range []string{"/live/s.flv", "/live/s-1.m4s", "/live/s.m3u8"} {
 		piece := strings.Repeat("seg.ts\n", 1000)
 		script, done := endless(piece)
-		p := playtest.StartWith(t, playtest.Setup{
+		p := httpporttest.StartWith(t, httpporttest.Setup{
 			Origins: []*origintest.Origin{origintest.Start(t, origintest.Config{Script: script})},
 			Change:  func(c *httpstream.Config) { c.WriteTimeout = 300 * time.Millisecond },
 		})
@@ -64,11 +64,11 @@ func TestStalledClientReleasesTheOrigin(t *testing.T) {
 func TestClientThatReadsSlowlyButSteadilyGetsAll(t *testing.T) {
 	t.Parallel()
 	const size, step, timeout = 24 << 20, 1 << 20, waittest.Short
-	origin := origintest.Start(t, origintest.Config{Script: playtest.Answer(func(w http.ResponseWriter, _ *http.Request) {
+	origin := origintest.Start(t, origintest.Config{Script: httpporttest.Answer(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Length", strconv.Itoa(size))
 		_, _ = w.Write(make([]byte, size))
 	})})
-	p := playtest.StartWith(t, playtest.Setup{Origins: []*origintest.Origin{origin}, Change: func(c *httpstream.Config) { c.WriteTimeout = timeout }})
+	p := httpporttest.StartWith(t, httpporttest.Setup{Origins: []*origintest.Origin{origin}, Change: func(c *httpstream.Config) { c.WriteTimeout = timeout }})
 	p.Place(t, "s")
 	conn, reader := p.Raw(t, "GET /live/s-1.m4s HTTP/1.1\r\nHost: h\r\n\r\n")
 	if tcp, ok := conn.(*net.TCPConn); ok {

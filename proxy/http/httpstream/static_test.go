@@ -9,12 +9,12 @@ import (
 	"testing"
 
 	"srsx/proxy/http/httpstream"
-	"srsx/test/origintest"
-	"srsx/test/playtest"
+	"srsx/test/kit/httpporttest"
+	"srsx/test/kit/origintest"
 )
 
 // startStatic serves a folder that has a secret file next to it.
-func startStatic(t *testing.T) *playtest.Peer {
+func startStatic(t *testing.T) *httpporttest.Peer {
 	t.Helper()
 	dir := t.TempDir()
 	folder := filepath.Join(dir, "www")
@@ -45,7 +45,7 @@ func startStatic(t *testing.T) *playtest.Peer {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return playtest.StartWith(t, playtest.Setup{
+	return httpporttest.StartWith(t, httpporttest.Setup{
 		Origins: []*origintest.Origin{origintest.Start(t, origintest.Config{})},
 		Change:  func(c *httpstream.Config) { c.Static = static },
 	})

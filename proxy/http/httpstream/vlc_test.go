@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"srsx/test/playtest"
+	"srsx/test/kit/httpporttest"
 )
 
 func TestOnlyVLCGetsFragmentedMP4WithoutDiscontinuities(t *testing.T) {
@@ -17,7 +17,7 @@ func TestOnlyVLCGetsFragmentedMP4WithoutDiscontinuities(t *testing.T) {
 		keepsTag     bool
 	}{{vlc, initialization, false}, {vlc, "", true}, {"Lavf/61", initialization, true}} {
 		text := "#EXTM3U\n#EXT-X-TARGETDURATION:2\n" + c.head + "#EXTINF:2,\ns-1.m4s\n#EXT-X-DISCONTINUITY\n#EXTINF:2,\ns-2.m4s\n"
-		p := playtest.Start(t, playtest.Answer(playtest.Playlist(text)))
+		p := httpporttest.Start(t, httpporttest.Answer(httpporttest.Playlist(text)))
 		p.Place(t, "s")
 
 		response, body := p.Do(t, http.MethodGet, "/live/s.m3u8", "User-Agent", c.player)

@@ -13,10 +13,10 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy/edge"
-	"srsx/test/origintest"
-	"srsx/test/playtest"
-	"srsx/test/proxytest"
-	"srsx/test/waittest"
+	"srsx/test/kit/httpporttest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/proxytest"
+	"srsx/test/kit/waittest"
 )
 
 // tags returns FLV frames every 40 ms, of which each tenth is a large key frame. The first is at start.
@@ -41,7 +41,7 @@ func flvBody(from, to int) []byte {
 // show is a player whose origins answer only as a test says.
 type show struct {
 	*testing.T
-	*playtest.Peer
+	*httpporttest.Peer
 	first, second *origintest.Origin
 	publisher     lb.Lease
 	requests      chan net.Conn
@@ -63,7 +63,7 @@ func eachFraming(t *testing.T, test func(*show)) {
 			config := origintest.Config{Script: origintest.Script{HTTP: s.accept}}
 			s.first = origintest.Start(t, config)
 			s.second = origintest.Start(t, config)
-			s.Peer = playtest.StartWith(t, playtest.Setup{Origins: []*origintest.Origin{s.first}, HTTP2: framing.version == "2"})
+			s.Peer = httpporttest.StartWith(t, httpporttest.Setup{Origins: []*origintest.Origin{s.first}, HTTP2: framing.version == "2"})
 			var err error
 			s.publisher, err = s.Balancer.Acquire(t.Context(), lb.Want{
 				Stream: lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "s"}, Protocol: lb.RTMP, Publish: true, Movable: true,
@@ -169,7 +169,7 @@ func TestPlannedMoveLosesNoFrame(t *testing.T) {
 	t.Parallel()
 	eachFraming(t, func(s *show) {
 		stream := s.publisher.Placement.Stream
-		to := playtest.Static(s.second).ID
+		to := httpporttest.Static(s.second).ID
 		moved := make(chan error, 1)
 		go func() { moved <- s.Balancer.Move(s.Context(), stream, to) }()
 		waittest.Eventually(s.T, "the second origin joins", func() bool {

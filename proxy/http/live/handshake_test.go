@@ -9,16 +9,16 @@ import (
 	"srsx/lb"
 	"srsx/proxy/edge"
 	"srsx/proxy/http/httpstream"
-	"srsx/test/origintest"
-	"srsx/test/playtest"
+	"srsx/test/kit/httpporttest"
+	"srsx/test/kit/origintest"
 )
 
 // startTSEdge runs a peer that shares HTTP-TS and caches HLS.
-func startTSEdge(t *testing.T, script origintest.Script) *playtest.Peer {
+func startTSEdge(t *testing.T, script origintest.Script) *httpporttest.Peer {
 	t.Helper()
 	origin := origintest.Start(t, origintest.Config{Script: script})
-	return playtest.StartWith(t, playtest.Setup{Origins: []*origintest.Origin{origin}, Change: func(c *httpstream.Config) {
-		playtest.Caching(c)
+	return httpporttest.StartWith(t, httpporttest.Setup{Origins: []*origintest.Origin{origin}, Change: func(c *httpstream.Config) {
+		httpporttest.Caching(c)
 		e := edge.NewEdge(edge.Config{Opener: c.Opener, Source: httpstream.NewSource(*c), Protocol: lb.HTTP})
 		var running sync.WaitGroup
 		running.Go(func() { _ = e.Run(t.Context()) })
@@ -66,7 +66,7 @@ func TestWebSocketHandshake(t *testing.T) {
 func TestSegmentAtAnEdgeIsNoLiveStream(t *testing.T) {
 	t.Parallel()
 	content := strings.Repeat("G", 1880)
-	p := startTSEdge(t, playtest.File(content))
+	p := startTSEdge(t, httpporttest.File(content))
 	for range 2 {
 		response, body := p.Do(t, http.MethodGet, "/live/cam-7.ts")
 		if body != content || response.Header.Get("Content-Length") != "1880" {

@@ -11,12 +11,12 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"srsx/test/playtest"
+	"srsx/test/kit/httpporttest"
 )
 
 func TestMediaThatComesWithTheHeadSharesItsWrite(t *testing.T) {
 	t.Parallel()
-	p := playtest.Start(t, playtest.Answer(func(w http.ResponseWriter, r *http.Request) {
+	p := httpporttest.Start(t, httpporttest.Answer(func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.WriteString(w, "FLV\x01\x05\x00\x00\x00\x09\x00\x00\x00\x00")
 		_ = http.NewResponseController(w).Flush()
 		<-r.Context().Done()

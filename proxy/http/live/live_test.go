@@ -12,18 +12,18 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy/transport/hop"
-	"srsx/test/mediatest"
-	"srsx/test/origintest"
-	"srsx/test/playtest"
-	"srsx/test/proxytest"
-	"srsx/test/waittest"
+	"srsx/test/kit/httpporttest"
+	"srsx/test/kit/mediatest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/proxytest"
+	"srsx/test/kit/waittest"
 )
 
 func TestMain(m *testing.M) { proxytest.VerifyMain(m) }
 
 func TestLiveFLVPassesTagByTag(t *testing.T) {
 	t.Parallel()
-	p := playtest.Start(t, origintest.Script{})
+	p := httpporttest.Start(t, origintest.Script{})
 	p.Publish(t, "s")
 	request, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, p.URL+"/live/s.flv?token=a%2Bb&x", http.NoBody)
 	request.Header.Set("X-Forwarded-For", "1.2.3.4")
@@ -71,7 +71,7 @@ func TestLiveFLVPassesTagByTag(t *testing.T) {
 func TestLiveHeaderIsSentBeforeTheFirstByteOfMedia(t *testing.T) {
 	t.Parallel()
 	release := make(chan struct{})
-	p := playtest.Start(t, playtest.Answer(func(w http.ResponseWriter, _ *http.Request) {
+	p := httpporttest.Start(t, httpporttest.Answer(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "video/x-flv")
 		w.WriteHeader(http.StatusOK)
 		_ = http.NewResponseController(w).Flush()
@@ -88,7 +88,7 @@ func TestLiveHeaderIsSentBeforeTheFirstByteOfMedia(t *testing.T) {
 func TestForgetBeforeTheResponseIsRetryable(t *testing.T) {
 	t.Parallel()
 	asked := make(chan struct{})
-	p := playtest.Start(t, playtest.Answer(func(_ http.ResponseWriter, r *http.Request) {
+	p := httpporttest.Start(t, httpporttest.Answer(func(_ http.ResponseWriter, r *http.Request) {
 		close(asked)
 		<-r.Context().Done()
 	}))
@@ -111,8 +111,8 @@ func TestForgetBeforeTheResponseIsRetryable(t *testing.T) {
 // A player gets its origin's answer or a refusal, at whichever moment the stream ends.
 func TestForgetDuringTheResponseGivesNoEmpty200(t *testing.T) {
 	t.Parallel()
-	var p *playtest.Peer
-	p = playtest.Start(t, playtest.Answer(func(w http.ResponseWriter, r *http.Request) {
+	var p *httpporttest.Peer
+	p = httpporttest.Start(t, httpporttest.Answer(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "video/x-flv")
 		_ = http.NewResponseController(w).Flush()
 		name := strings.TrimSuffix(strings.TrimPrefix(r.URL.Path, "/live/"), ".flv")
@@ -140,7 +140,7 @@ func TestForgetDuringTheResponseGivesNoEmpty200(t *testing.T) {
 
 func TestClientNoticesATruncatedLiveBody(t *testing.T) {
 	t.Parallel()
-	p := playtest.Start(t, playtest.Answer(func(w http.ResponseWriter, _ *http.Request) {
+	p := httpporttest.Start(t, httpporttest.Answer(func(w http.ResponseWriter, _ *http.Request) {
 		conn, _, _ := http.NewResponseController(w).Hijack()
 		_, _ = io.WriteString(conn, "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n5\r\nhello\r\n100\r\nha")
 		_ = conn.Close()
@@ -157,7 +157,7 @@ func TestClientNoticesATruncatedLiveBody(t *testing.T) {
 
 func TestLiveBodiesOfEachKind(t *testing.T) {
 	t.Parallel()
-	p := playtest.Start(t, origintest.Script{})
+	p := httpporttest.Start(t, origintest.Script{})
 	p.Publish(t, "s")
 	for ext, kind := range map[string]string{".ts": "video/MP2T", ".mp3": "audio/mp3", ".aac": "audio/x-aac"} {
 		request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, p.URL+"/live/s"+ext, http.NoBody)
@@ -189,7 +189,7 @@ func TestLiveBodiesOfEachKind(t *testing.T) {
 func TestBytesAfterALiveRequestReachNoOrigin(t *testing.T) {
 	t.Parallel()
 	received := make(chan string, 1)
-	p := playtest.Start(t, playtest.Answer(func(w http.ResponseWriter, _ *http.Request) {
+	p := httpporttest.Start(t, httpporttest.Answer(func(w http.ResponseWriter, _ *http.Request) {
 		conn, _, err := http.NewResponseController(w).Hijack()
 		if err != nil {
 			return
@@ -230,7 +230,7 @@ func TestBytesAfterALiveRequestReachNoOrigin(t *testing.T) {
 func TestPlayerThatLeavesIsNoticedOnASilentStream(t *testing.T) {
 	t.Parallel()
 	gone := make(chan struct{})
-	p := playtest.Start(t, playtest.Answer(func(w http.ResponseWriter, r *http.Request) {
+	p := httpporttest.Start(t, httpporttest.Answer(func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.WriteString(w, "FLV")
 		_ = http.NewResponseController(w).Flush()
 		<-r.Context().Done()

@@ -13,7 +13,7 @@ import (
 	"srsx/proxy/edge"
 	"srsx/proxy/session/routing"
 	"srsx/proxy/transport/http1"
-	"srsx/test/routertest"
+	"srsx/test/kit/routertest"
 )
 
 // Neither SRS's refusal nor its wait for a publisher is a failure of the origin.

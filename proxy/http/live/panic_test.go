@@ -7,13 +7,13 @@ import (
 	"os"
 	"testing"
 
-	"srsx/test/playtest"
-	"srsx/test/proxytest"
-	"srsx/test/routertest"
+	"srsx/test/kit/httpporttest"
+	"srsx/test/kit/proxytest"
+	"srsx/test/kit/routertest"
 )
 
 // playFLV returns a connection on which media has arrived.
-func playFLV(t *testing.T, p *playtest.Peer, name string) io.Reader {
+func playFLV(t *testing.T, p *httpporttest.Peer, name string) io.Reader {
 	t.Helper()
 	_, body := p.Raw(t, "GET /live/"+name+".flv HTTP/1.1\r\nHost: h\r\n\r\n")
 	if _, err := io.CopyN(io.Discard, body, 1000); err != nil {
@@ -26,7 +26,7 @@ func TestPanicEndsOneLiveBody(t *testing.T) {
 	for _, method := range []string{"Count", "Targets"} {
 		t.Run(method, func(t *testing.T) {
 			recorded := proxytest.ExpectPanics(t)
-			p, faulty := playtest.StartFaulty(t)
+			p, faulty := httpporttest.StartFaulty(t)
 			neighbour := playFLV(t, p, "neighbour")
 			victim := playFLV(t, p, routertest.Victim)
 			faulty.PanicIn(method)
@@ -45,7 +45,7 @@ func TestPanicEndsOneLiveBody(t *testing.T) {
 
 func TestPanicBeforeALiveBodyEndsTheSession(t *testing.T) {
 	recorded := proxytest.ExpectPanics(t)
-	p, faulty := playtest.StartFaulty(t)
+	p, faulty := httpporttest.StartFaulty(t)
 	faulty.PanicIn("Dial")
 	if _, _, err := p.Try(t, http.MethodGet, "/live/victim.flv"); err == nil {
 		t.Error("the victim got a response")

@@ -15,7 +15,7 @@ import (
 	"srsx/proxy/media/flv"
 	"srsx/proxy/media/splice"
 	"srsx/proxy/media/ts"
-	"srsx/test/clips"
+	"srsx/test/kit/clips"
 )
 
 func readFLV(file []byte) describe.Media {

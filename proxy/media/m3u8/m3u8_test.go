@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"srsx/proxy/media/m3u8"
-	"srsx/test/proxytest"
+	"srsx/test/kit/proxytest"
 )
 
 func TestLinesKeepTheirBytes(t *testing.T) {

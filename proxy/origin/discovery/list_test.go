@@ -12,7 +12,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy/origin/discovery"
 	"srsx/proxy/session/identify"
-	"srsx/test/proxytest"
+	"srsx/test/kit/proxytest"
 )
 
 // fixedAPI answers one request with a body.

@@ -10,7 +10,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy/origin/discovery"
 	"srsx/proxy/panics"
-	"srsx/test/proxytest"
+	"srsx/test/kit/proxytest"
 )
 
 func TestPanicFailsOnePoll(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy/origin/health"
-	"srsx/test/waittest"
+	"srsx/test/kit/waittest"
 )
 
 // listen passes each connection to serve and returns the address. Connections stay open until the

@@ -21,8 +21,8 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/session/hook"
-	"srsx/test/proxytest"
-	"srsx/test/waittest"
+	"srsx/test/kit/proxytest"
+	"srsx/test/kit/waittest"
 )
 
 func TestMain(m *testing.M) { proxytest.VerifyMain(m) }

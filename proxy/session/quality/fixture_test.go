@@ -16,7 +16,7 @@ import (
 	"srsx/proxy/media/describe"
 	"srsx/proxy/meter"
 	"srsx/proxy/session/sessions"
-	"srsx/test/proxytest"
+	"srsx/test/kit/proxytest"
 )
 
 func named(name string) lb.Stream { return lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: name} }

@@ -18,7 +18,7 @@ import (
 	"srsx/proxy/session/access"
 	"srsx/proxy/session/routing"
 	"srsx/proxy/session/show"
-	"srsx/test/routertest"
+	"srsx/test/kit/routertest"
 )
 
 // lonePeer has a router whose balancer works alone until the log is back. Viewers need a key or a signature.

@@ -12,7 +12,7 @@ import (
 	"srsx/lb/local"
 	"srsx/proxy"
 	"srsx/proxy/session/routing"
-	"srsx/test/routertest"
+	"srsx/test/kit/routertest"
 )
 
 // SRS closes its HTTP players when a channel changes peers.

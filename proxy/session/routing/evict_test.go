@@ -13,7 +13,7 @@ import (
 	"srsx/proxy/session/access"
 	"srsx/proxy/session/routing"
 	"srsx/proxy/session/sessions"
-	"srsx/test/routertest"
+	"srsx/test/kit/routertest"
 )
 
 // withPeers runs a test with two routers on one balancer. The second asks the first to evict.

@@ -12,7 +12,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/session/routing"
-	"srsx/test/waittest"
+	"srsx/test/kit/waittest"
 )
 
 func TestNewStreamGoesElsewhereWhenItsOriginRefuses(t *testing.T) {

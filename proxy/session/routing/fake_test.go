@@ -14,8 +14,8 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/session/routing"
-	"srsx/test/proxytest"
-	"srsx/test/waittest"
+	"srsx/test/kit/proxytest"
+	"srsx/test/kit/waittest"
 )
 
 func TestMain(m *testing.M) { proxytest.VerifyMain(m) }

@@ -18,7 +18,7 @@ import (
 	"srsx/proxy/session/access"
 	"srsx/proxy/session/routing"
 	"srsx/proxy/session/show"
-	"srsx/test/routertest"
+	"srsx/test/kit/routertest"
 )
 
 func withFailedMember() []group.Member {

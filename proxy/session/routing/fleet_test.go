@@ -24,8 +24,8 @@ import (
 	"srsx/proxy/session/outcome"
 	"srsx/proxy/session/routing"
 	"srsx/proxy/transport/rtmpwire"
-	"srsx/test/proxytest"
-	"srsx/test/routertest"
+	"srsx/test/kit/proxytest"
+	"srsx/test/kit/routertest"
 )
 
 // fleet is a router, a real balancer and origins in memory, for tests on a fake clock.

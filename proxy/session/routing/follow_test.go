@@ -16,7 +16,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
-	"srsx/test/routertest"
+	"srsx/test/kit/routertest"
 )
 
 func TestCrowdFailsOverToOneOrigin(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/origin/health"
 	"srsx/proxy/session/outcome"
-	"srsx/test/routertest"
+	"srsx/test/kit/routertest"
 )
 
 // start opens a session that has no media yet.

@@ -11,7 +11,7 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/session/identify"
 	"srsx/proxy/session/routing"
-	"srsx/test/routertest"
+	"srsx/test/kit/routertest"
 )
 
 // listHook allows the names in its list, or all but those.

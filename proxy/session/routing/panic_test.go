@@ -9,8 +9,8 @@ import (
 	"srsx/proxy/panics"
 	"srsx/proxy/ratelimit"
 	"srsx/proxy/session/routing"
-	"srsx/test/proxytest"
-	"srsx/test/routertest"
+	"srsx/test/kit/proxytest"
+	"srsx/test/kit/routertest"
 )
 
 type panickingHooks struct{}

@@ -10,7 +10,7 @@ import (
 	"srsx/lb/local"
 	"srsx/proxy"
 	"srsx/proxy/session/routing"
-	"srsx/test/waittest"
+	"srsx/test/kit/waittest"
 )
 
 func alwaysUp(context.Context, lb.Origin) error { return nil }

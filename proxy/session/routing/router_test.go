@@ -18,7 +18,7 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/ratelimit"
 	"srsx/proxy/session/routing"
-	"srsx/test/proxytest"
+	"srsx/test/kit/proxytest"
 )
 
 func TestEventsEndTheSessionsTheyConcern(t *testing.T) {

@@ -17,7 +17,7 @@ import (
 	"golang.org/x/crypto/acme"
 	"golang.org/x/crypto/acme/autocert"
 
-	"srsx/test/proxytest"
+	"srsx/test/kit/proxytest"
 )
 
 const (

@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"srsx/proxy/transport/certs"
-	"srsx/test/certtest"
-	"srsx/test/proxytest"
+	"srsx/test/kit/proxytest"
+	"srsx/test/kit/tlstest"
 )
 
 // shown returns the common name of the server's certificate, or the handshake error.
@@ -39,7 +39,7 @@ func shown(t *testing.T, config *tls.Config, client *tls.Config) string {
 }
 
 func TestNameChoosesTheCertificate(t *testing.T) {
-	ca := certtest.NewCA(t)
+	ca := tlstest.NewCA(t)
 	dir := t.TempDir()
 	one := filepath.Join(dir, "one.pem")
 	two := filepath.Join(dir, "two.pem")
@@ -68,7 +68,7 @@ func TestNameChoosesTheCertificate(t *testing.T) {
 }
 
 func TestChangedFileIsReloadedUnlessDamaged(t *testing.T) {
-	ca := certtest.NewCA(t)
+	ca := tlstest.NewCA(t)
 	file := filepath.Join(t.TempDir(), "cert.pem")
 	log := &proxytest.Log{}
 	ca.Issue(t, file, "first.example.com", "media.example.com")

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"srsx/proxy/transport/certs"
-	"srsx/test/certtest"
+	"srsx/test/kit/tlstest"
 )
 
 const ticketName = "media.example.com"
@@ -45,7 +45,7 @@ func visit(t *testing.T, client, server *tls.Config) bool {
 }
 
 func TestTicketOpensAtPeersWithTheSameSecrets(t *testing.T) {
-	ca := certtest.NewCA(t)
+	ca := tlstest.NewCA(t)
 	a := filepath.Join(t.TempDir(), "a.pem")
 	b := filepath.Join(t.TempDir(), "b.pem")
 	ca.Issue(t, a, ticketName)
@@ -79,7 +79,7 @@ func TestTicketOpensAtPeersWithTheSameSecrets(t *testing.T) {
 // The clocks of the client and of crypto/tls stand still, so only the keys decide.
 func TestTicketKeysLastAWeek(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		ca := certtest.NewCA(t)
+		ca := tlstest.NewCA(t)
 		file := filepath.Join(t.TempDir(), "cert.pem")
 		start := time.Now()
 		ca.Issue(t, file, ticketName)

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"srsx/proxy/transport/cors"
-	"srsx/test/proxytest"
+	"srsx/test/kit/proxytest"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"srsx/proxy/transport/netloop"
-	"srsx/test/waittest"
+	"srsx/test/kit/waittest"
 )
 
 func TestRunAboveTheMTUIsSentSeparately(t *testing.T) {

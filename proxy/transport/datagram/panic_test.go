@@ -3,7 +3,7 @@ package datagram
 import (
 	"testing"
 
-	"srsx/test/proxytest"
+	"srsx/test/kit/proxytest"
 )
 
 func TestPanicDropsOneDatagramOfABatch(t *testing.T) {

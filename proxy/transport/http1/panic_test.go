@@ -6,7 +6,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"srsx/test/proxytest"
+	"srsx/test/kit/proxytest"
 )
 
 // Serve returns only if the server has counted the victim's connection as closed, and only once.

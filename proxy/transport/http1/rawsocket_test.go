@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/tlstest"
+	"srsx/test/kit/tlstest"
 )
 
 // serveTLS returns the client's end of a connection with TLS over TCP.

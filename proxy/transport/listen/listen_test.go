@@ -12,7 +12,7 @@ import (
 
 	"srsx/proxy/inet"
 	"srsx/proxy/transport/listen"
-	"srsx/test/proxytest"
+	"srsx/test/kit/proxytest"
 )
 
 func newListener(t *testing.T, config listen.Config) net.Listener {

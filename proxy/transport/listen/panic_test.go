@@ -13,7 +13,7 @@ import (
 
 	"srsx/proxy/transport/listen"
 	"srsx/proxy/transport/tlsconn"
-	"srsx/test/proxytest"
+	"srsx/test/kit/proxytest"
 )
 
 // With one turn, the second handshake shows that the first has given its turn back.

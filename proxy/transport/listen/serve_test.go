@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"srsx/proxy/transport/listen"
-	"srsx/test/waittest"
+	"srsx/test/kit/waittest"
 )
 
 // `srsx leave` is such a request.

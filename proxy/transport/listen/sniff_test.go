@@ -15,14 +15,14 @@ import (
 	"srsx/proxy/transport/certs"
 	"srsx/proxy/transport/listen"
 	"srsx/proxy/transport/tlsconn"
-	"srsx/test/certtest"
-	"srsx/test/proxytest"
+	"srsx/test/kit/proxytest"
+	"srsx/test/kit/tlstest"
 )
 
 // tlsConfigs returns matching server and client configurations.
 func tlsConfigs(t *testing.T) (server *tlsconn.Server, client *tls.Config) {
 	t.Helper()
-	ca := certtest.NewCA(t)
+	ca := tlstest.NewCA(t)
 	file := filepath.Join(t.TempDir(), "cert.pem")
 	ca.Issue(t, file, "media.example.com")
 	store, err := certs.Open([]certs.File{{Cert: file, Key: file}}, nil, slog.New(slog.DiscardHandler))

@@ -8,8 +8,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"srsx/test/proxytest"
-	"srsx/test/waittest"
+	"srsx/test/kit/proxytest"
+	"srsx/test/kit/waittest"
 )
 
 func newGroup(sweepEvery time.Duration) *Group[int] {

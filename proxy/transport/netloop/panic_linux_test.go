@@ -8,8 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"srsx/proxy/panics"
-	"srsx/test/proxytest"
-	"srsx/test/waittest"
+	"srsx/test/kit/proxytest"
+	"srsx/test/kit/waittest"
 )
 
 type panickingHandler struct {

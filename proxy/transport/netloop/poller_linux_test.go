@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/proxytest"
+	"srsx/test/kit/proxytest"
 )
 
 func TestMain(m *testing.M) { proxytest.VerifyMain(m) }

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"srsx/proxy/transport/relay"
-	"srsx/test/tlstest"
+	"srsx/test/kit/tlstest"
 )
 
 // period is the length of the test pattern. It is prime, so no buffer size divides it.

@@ -7,8 +7,8 @@ import (
 
 	"srsx/proxy/panics"
 	"srsx/proxy/transport/relay"
-	"srsx/test/proxytest"
-	"srsx/test/tlstest"
+	"srsx/test/kit/proxytest"
+	"srsx/test/kit/tlstest"
 )
 
 // serialContract is [contract] for a test that causes a panic.

@@ -16,9 +16,9 @@ import (
 	"time"
 
 	"srsx/proxy/transport/relay"
-	"srsx/test/proxytest"
-	"srsx/test/tlstest"
-	"srsx/test/waittest"
+	"srsx/test/kit/proxytest"
+	"srsx/test/kit/tlstest"
+	"srsx/test/kit/waittest"
 )
 
 func TestMain(m *testing.M) { proxytest.VerifyMain(m) }

@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"srsx/proxy/transport/rtmpwire"
-	"srsx/test/mediatest"
+	"srsx/test/kit/mediatest"
 )
 
 // decode feeds b in random pieces and returns the messages.

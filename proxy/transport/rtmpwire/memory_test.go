@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"srsx/proxy/transport/rtmpwire"
-	"srsx/test/mediatest"
-	"srsx/test/proxytest"
+	"srsx/test/kit/mediatest"
+	"srsx/test/kit/proxytest"
 )
 
 // A message that stays incomplete must not inherit the buffer of a large one.

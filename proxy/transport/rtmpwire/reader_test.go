@@ -15,7 +15,7 @@ import (
 	"github.com/bluenviron/gortmplib/pkg/rawmessage"
 
 	"srsx/proxy/transport/rtmpwire"
-	"srsx/test/mediatest"
+	"srsx/test/kit/mediatest"
 )
 
 func stamps(messages []rtmpwire.Message) []uint32 {

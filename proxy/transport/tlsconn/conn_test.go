@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"srsx/proxy/transport/tlsconn"
-	"srsx/test/proxytest"
-	"srsx/test/tlstest"
+	"srsx/test/kit/proxytest"
+	"srsx/test/kit/tlstest"
 )
 
 func TestMain(m *testing.M) { proxytest.VerifyMain(m) }

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"srsx/proxy/transport/tlsconn"
-	"srsx/test/tlstest"
+	"srsx/test/kit/tlstest"
 )
 
 // oneAtATime returns a site with one turn. Each handshake calls during while it computes.

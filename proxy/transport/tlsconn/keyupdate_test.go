@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"srsx/proxy/transport/tlsconn"
-	"srsx/test/tlstest"
+	"srsx/test/kit/tlstest"
 )
 
 // updater writes a client's records by hand, because crypto/tls cannot ask for a key update.

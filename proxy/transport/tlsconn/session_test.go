@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"srsx/proxy/transport/tlsconn"
-	"srsx/test/tlstest"
+	"srsx/test/kit/tlstest"
 )
 
 // memorySocket is a non-blocking socket that moves at most limit bytes in a call.

@@ -9,7 +9,7 @@ import (
 	pionsdp "github.com/pion/sdp/v3"
 
 	"srsx/proxy/webrtc/sdp"
-	"srsx/test/proxytest"
+	"srsx/test/kit/proxytest"
 )
 
 var local = sdp.Credentials{Ufrag: "oooo", Password: "0123456789abcdef01234567"}

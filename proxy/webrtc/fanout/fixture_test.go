@@ -12,7 +12,7 @@ import (
 	"srsx/proxy/transport/datagram"
 	"srsx/proxy/webrtc/packet"
 	"srsx/proxy/webrtc/sdp"
-	"srsx/test/proxytest"
+	"srsx/test/kit/proxytest"
 )
 
 func TestMain(m *testing.M) { proxytest.VerifyMain(m) }

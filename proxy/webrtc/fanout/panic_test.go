@@ -6,7 +6,7 @@ import (
 
 	"srsx/proxy/panics"
 	"srsx/proxy/transport/datagram"
-	"srsx/test/proxytest"
+	"srsx/test/kit/proxytest"
 )
 
 func TestPanicEndsOneViewer(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 	"srsx/proxy/media/describe"
 	"srsx/proxy/transport/datagram"
 	"srsx/proxy/webrtc/secure"
-	"srsx/test/proxytest"
+	"srsx/test/kit/proxytest"
 )
 
 func TestMain(m *testing.M) { proxytest.VerifyMain(m) }

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"srsx/proxy/webrtc/sdp"
-	"srsx/test/proxytest"
+	"srsx/test/kit/proxytest"
 )
 
 func TestOffersThatAreRelayed(t *testing.T) {

@@ -24,7 +24,7 @@ import (
 	"srsx/proxy/meter"
 	"srsx/proxy/origin/fingerprint"
 	"srsx/proxy/transport/datagram"
-	"srsx/test/proxytest"
+	"srsx/test/kit/proxytest"
 )
 
 func TestMain(m *testing.M) { proxytest.VerifyMain(m) }

@@ -8,7 +8,7 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/session/access"
 	"srsx/proxy/session/streamkey"
-	"srsx/test/waittest"
+	"srsx/test/kit/waittest"
 )
 
 // No peer answers, as after a crash of the one that has signalled the sessions.

@@ -3,7 +3,7 @@ package relay
 import (
 	"testing"
 
-	"srsx/test/waittest"
+	"srsx/test/kit/waittest"
 )
 
 func TestPublisherHasHungUpUntilItsNextDatagram(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 
 	"srsx/proxy/panics"
 	"srsx/proxy/transport/datagram"
-	"srsx/test/proxytest"
+	"srsx/test/kit/proxytest"
 )
 
 type panicsInReceive struct{ *echo }

@@ -8,7 +8,7 @@ import (
 
 	"github.com/pion/stun/v4"
 
-	"srsx/test/waittest"
+	"srsx/test/kit/waittest"
 )
 
 func TestAnswerGoesWhereTheCheckCameFrom(t *testing.T) {

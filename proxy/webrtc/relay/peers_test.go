@@ -11,7 +11,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
-	"srsx/test/waittest"
+	"srsx/test/kit/waittest"
 )
 
 // The stream is learned from the peers, or by finding its hash among the placements.

@@ -13,7 +13,7 @@ import (
 	"srsx/proxy/inet"
 	"srsx/proxy/origin/fingerprint"
 	"srsx/proxy/transport/datagram"
-	"srsx/test/waittest"
+	"srsx/test/kit/waittest"
 )
 
 func TestCheckOpensAFlowAndMediaPassesUnchanged(t *testing.T) {

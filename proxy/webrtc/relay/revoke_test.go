@@ -8,7 +8,7 @@ import (
 	"github.com/pion/stun/v4"
 
 	"srsx/proxy"
-	"srsx/test/waittest"
+	"srsx/test/kit/waittest"
 )
 
 func (b *fixture) hasRevoked(ticket Ticket) bool {

@@ -12,7 +12,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/origin/fingerprint"
-	"srsx/test/waittest"
+	"srsx/test/kit/waittest"
 )
 
 // expect signals a session at the relay.

@@ -18,7 +18,7 @@ import (
 
 	"srsx/proxy/inet"
 	"srsx/proxy/transport/datagram"
-	"srsx/test/waittest"
+	"srsx/test/kit/waittest"
 )
 
 // overTCP adds a TCP listener and returns its address.

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"srsx/proxy/webrtc/sdp"
-	"srsx/test/proxytest"
+	"srsx/test/kit/proxytest"
 )
 
 func TestTinySectionsDoNotMultiplyADescription(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	pion "github.com/pion/sdp/v3"
 
 	"srsx/proxy/webrtc/sdp"
-	"srsx/test/proxytest"
+	"srsx/test/kit/proxytest"
 )
 
 // srsAnswer is like SRS's: candidates in each section, and SRS-specific lines.

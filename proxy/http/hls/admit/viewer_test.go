@@ -16,10 +16,10 @@ import (
 	"srsx/proxy/ratelimit"
 	"srsx/proxy/session/viewerid"
 	"srsx/proxy/transport/hop"
-	"srsx/test/origintest"
-	"srsx/test/playtest"
-	"srsx/test/proxytest"
-	"srsx/test/waittest"
+	"srsx/test/kit/httpporttest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/proxytest"
+	"srsx/test/kit/waittest"
 )
 
 func TestMain(m *testing.M) { proxytest.VerifyMain(m) }
@@ -30,9 +30,9 @@ const segmentSize = 100_000 // far more than all playlists of a test
 func serveRenditions(w http.ResponseWriter, r *http.Request) {
 	switch r.URL.Path {
 	case "/live/s.m3u8":
-		playtest.Playlist("#EXTM3U\n#EXT-X-STREAM-INF:BANDWIDTH=1\ns/low.m3u8\n")(w, r)
+		httpporttest.Playlist("#EXTM3U\n#EXT-X-STREAM-INF:BANDWIDTH=1\ns/low.m3u8\n")(w, r)
 	case "/live/s/low.m3u8":
-		playtest.Playlist("#EXTM3U\n#EXT-X-TARGETDURATION:2\n#EXT-X-MAP:URI=\"init.mp4\"\n#EXTINF:2,\n1.m4s\n")(w, r)
+		httpporttest.Playlist("#EXTM3U\n#EXT-X-TARGETDURATION:2\n#EXT-X-MAP:URI=\"init.mp4\"\n#EXTINF:2,\n1.m4s\n")(w, r)
 	default:
 		w.Header().Set("Content-Length", strconv.Itoa(segmentSize))
 		_, _ = io.WriteString(w, strings.Repeat("x", segmentSize))
@@ -45,17 +45,17 @@ func withViewerIDs(c *httpstream.Config) {
 }
 
 // lastLink requests a playlist, and returns its last link.
-func lastLink(t *testing.T, p *playtest.Peer, target string, header ...string) string {
+func lastLink(t *testing.T, p *httpporttest.Peer, target string, header ...string) string {
 	t.Helper()
 	response, body := p.Do(t, http.MethodGet, target, header...)
 	if response.StatusCode != http.StatusOK {
 		t.Fatalf("%s: status %d, %s", target, response.StatusCode, body)
 	}
-	return playtest.LastLine(body)
+	return httpporttest.LastLine(body)
 }
 
 // requireSegments waits until the peer's HLS sessions are those given as "id/agent:segments".
-func requireSegments(t *testing.T, p *playtest.Peer, want ...string) {
+func requireSegments(t *testing.T, p *httpporttest.Peer, want ...string) {
 	t.Helper()
 	waittest.Eventually(t, fmt.Sprint("the sessions ", want), func() bool {
 		var got []string
@@ -71,7 +71,7 @@ func requireSegments(t *testing.T, p *playtest.Peer, want ...string) {
 
 func TestViewersAtOneAddressCountSeparately(t *testing.T) {
 	t.Parallel()
-	playtest.InEachRole(t, serveRenditions, withViewerIDs, func(t *testing.T, p *playtest.Peer) {
+	httpporttest.InEachRole(t, serveRenditions, withViewerIDs, func(t *testing.T, p *httpporttest.Peer) {
 		t.Helper()
 		viewers := []struct{ query, agent, playback string }{
 			{"?uid=alice", "tv", ""},
@@ -109,17 +109,17 @@ func TestViewersAtOneAddressCountSeparately(t *testing.T) {
 func TestContextsOfSRSTellViewersApartWithinOneLimit(t *testing.T) {
 	t.Parallel()
 	var contexts atomic.Int64
-	origin := origintest.Start(t, origintest.Config{Script: playtest.Answer(func(w http.ResponseWriter, r *http.Request) {
+	origin := origintest.Start(t, origintest.Config{Script: httpporttest.Answer(func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case r.URL.Path != "/live/s.m3u8":
 			serveRenditions(w, r)
 		case r.URL.Query().Has("hls_ctx"):
-			playtest.Playlist("#EXTM3U\n#EXT-X-TARGETDURATION:2\n#EXTINF:2,\ns-1.ts?"+r.URL.RawQuery+"\n")(w, r)
+			httpporttest.Playlist("#EXTM3U\n#EXT-X-TARGETDURATION:2\n#EXTINF:2,\ns-1.ts?"+r.URL.RawQuery+"\n")(w, r)
 		default:
-			playtest.Playlist(fmt.Sprintf("#EXTM3U\n#EXT-X-STREAM-INF:BANDWIDTH=1\n/live/s.m3u8?hls_ctx=c%d\n", contexts.Add(1)))(w, r)
+			httpporttest.Playlist(fmt.Sprintf("#EXTM3U\n#EXT-X-STREAM-INF:BANDWIDTH=1\n/live/s.m3u8?hls_ctx=c%d\n", contexts.Add(1)))(w, r)
 		}
 	})})
-	p := playtest.StartWith(t, playtest.Setup{
+	p := httpporttest.StartWith(t, httpporttest.Setup{
 		Origins: []*origintest.Origin{origin}, Change: withViewerIDs, Limits: ratelimit.Limits{SessionsPerClient: 1},
 	})
 	watch := func(media string) {
@@ -149,7 +149,7 @@ func TestContextsOfSRSTellViewersApartWithinOneLimit(t *testing.T) {
 
 func TestEdgeSharesNoSessionWithAViewerOnItsHost(t *testing.T) {
 	t.Parallel()
-	p := playtest.Start(t, playtest.Answer(playtest.Playlist(playtest.Listing("cam-1.ts"))))
+	p := httpporttest.Start(t, httpporttest.Answer(httpporttest.Playlist(httpporttest.Listing("cam-1.ts"))))
 	for range 2 {
 		p.Read(t, "/live/cam.m3u8")
 		p.Do(t, http.MethodGet, "/live/cam.m3u8", hop.Header, "edge")

@@ -23,7 +23,7 @@ import (
 	"srsx/proxy/http/hls/link"
 	"srsx/proxy/media/m3u8"
 	"srsx/proxy/origin/fingerprint"
-	"srsx/test/proxytest"
+	"srsx/test/kit/proxytest"
 )
 
 var a, b = fingerprint.Full{'a'}, fingerprint.Full{'b'}

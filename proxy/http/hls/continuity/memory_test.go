@@ -9,7 +9,7 @@ import (
 
 	"srsx/proxy/http/hls/continuity"
 	"srsx/proxy/origin/fingerprint"
-	"srsx/test/proxytest"
+	"srsx/test/kit/proxytest"
 )
 
 func TestPaddedPlaylistsCountWithAllTheirMemory(t *testing.T) {

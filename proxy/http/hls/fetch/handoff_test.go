@@ -18,10 +18,10 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/http/httpstream"
-	"srsx/test/clips"
-	"srsx/test/origintest"
-	"srsx/test/playtest"
-	"srsx/test/waittest"
+	"srsx/test/kit/clips"
+	"srsx/test/kit/httpporttest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/waittest"
 )
 
 // segmenter is an origin that lists a number of segments. Each has four pictures, a second apart, and
@@ -42,7 +42,7 @@ func startSegmenter(t *testing.T, start int, segments int64) *segmenter {
 	t.Helper()
 	s := &segmenter{start: start}
 	s.segments.Store(segments)
-	s.Origin = origintest.Start(t, origintest.Config{Script: playtest.Answer(func(w http.ResponseWriter, r *http.Request) {
+	s.Origin = origintest.Start(t, origintest.Config{Script: httpporttest.Answer(func(w http.ResponseWriter, r *http.Request) {
 		var number int
 		if _, err := fmt.Sscanf(r.URL.Path, "/live/s-%d.ts", &number); err == nil {
 			if _, isStuck := s.stuck.Load(number); isStuck {
@@ -94,17 +94,17 @@ func (s *segmenter) writeSegment(t *testing.T, w http.ResponseWriter, number int
 var pictureNumber = regexp.MustCompile(`<\d+>`)
 
 // pictures returns those of a playlist's last segment.
-func pictures(t *testing.T, p *playtest.Peer, playlist string) string {
+func pictures(t *testing.T, p *httpporttest.Peer, playlist string) string {
 	t.Helper()
-	return strings.Join(pictureNumber.FindAllString(p.Read(t, "/live/"+playtest.LastLine(playlist)), -1), "")
+	return strings.Join(pictureNumber.FindAllString(p.Read(t, "/live/"+httpporttest.LastLine(playlist)), -1), "")
 }
 
 // hlsMove is a viewer of a stream that is published at one origin, with another to go to.
 type hlsMove struct {
-	*playtest.Peer
+	*httpporttest.Peer
 
-	viewers   *playtest.Peer // where they ask
-	key       string         // file of the hint key
+	viewers   *httpporttest.Peer // where they ask
+	key       string             // file of the hint key
 	old, next *segmenter
 	publisher proxy.Session
 	stream    lb.Stream
@@ -119,7 +119,7 @@ func startHLSMove(t *testing.T, cache int64) hlsMove {
 		old: startSegmenter(t, 0, 3), next: startSegmenter(t, 13, 0), key: filepath.Join(t.TempDir(), "key"),
 		stream: lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "s"},
 	}
-	m.Peer = playtest.StartWith(t, playtest.Setup{Origins: []*origintest.Origin{m.old.Origin}, Key: m.key, Change: func(c *httpstream.Config) {
+	m.Peer = httpporttest.StartWith(t, httpporttest.Setup{Origins: []*origintest.Origin{m.old.Origin}, Key: m.key, Change: func(c *httpstream.Config) {
 		c.Cache = cache
 		c.HoldTime = time.Hour
 		c.OriginTimeout = time.Hour
@@ -132,7 +132,7 @@ func startHLSMove(t *testing.T, cache int64) hlsMove {
 	}
 	t.Cleanup(func() { m.publisher.End(nil) })
 	m.Register(t, m.next.Origin)
-	m.segment = "/live/" + playtest.LastLine(m.Read(t, "/live/s.m3u8"))
+	m.segment = "/live/" + httpporttest.LastLine(m.Read(t, "/live/s.m3u8"))
 	return m
 }
 
@@ -154,7 +154,7 @@ func atProxyAndEdge(t *testing.T, test func(*testing.T, hlsMove)) {
 // move makes an origin the primary. The other one is then leaving.
 func (m hlsMove) move(t *testing.T, to *segmenter) {
 	t.Helper()
-	next := playtest.Static(to.Origin)
+	next := httpporttest.Static(to.Origin)
 	moved := make(chan error, 1)
 	go func() { moved <- m.Balancer.Move(t.Context(), m.stream, next.ID) }()
 	waittest.Eventually(t, "the next origin joins", func() bool { return m.publisher.Targets().Role(next.ID) == proxy.Joining })
@@ -177,7 +177,7 @@ func (m hlsMove) overlap(t *testing.T) (before, after string) {
 }
 
 // requireSeam checks the segments on both sides of the discontinuity, and their durations.
-func requireSeam(t *testing.T, p *playtest.Peer, before, after string) {
+func requireSeam(t *testing.T, p *httpporttest.Peer, before, after string) {
 	t.Helper()
 	if got := pictures(t, p, before) + "|" + pictures(t, p, after); got != "<12><13>|<14><15><16>" {
 		t.Errorf("pictures = %s; want each once, and a key frame after the discontinuity", got)
@@ -200,7 +200,7 @@ func TestHLSViewerOutlivesItsOrigin(t *testing.T) {
 	t.Parallel()
 	atProxyAndEdge(t, func(t *testing.T, m hlsMove) {
 		t.Helper()
-		listed := playtest.URIs(m.Read(t, "/live/s.m3u8"))
+		listed := httpporttest.URIs(m.Read(t, "/live/s.m3u8"))
 		waittest.Eventually(t, "the peer has the newer segments, and asks for the oldest", m.old.servedFirst.Load)
 
 		m.next.segments.Add(1)
@@ -209,7 +209,7 @@ func TestHLSViewerOutlivesItsOrigin(t *testing.T) {
 		if err := m.publisher.Recover(t.Context(), m.publisher.Origin(), io.EOF); err != nil {
 			t.Fatal(err)
 		}
-		if head, _ := m.awaitDiscontinuity(t); !slices.Equal(playtest.URIs(head), listed[1:]) {
+		if head, _ := m.awaitDiscontinuity(t); !slices.Equal(httpporttest.URIs(head), listed[1:]) {
 			t.Errorf("playlist starts with %q; want %q", head, listed[1:])
 		}
 		if !strings.Contains(m.Read(t, "/live/"+listed[1]), "<7>") {
@@ -266,7 +266,7 @@ func TestMoveListsFinishedSegmentsBeforeItHasSavedThem(t *testing.T) {
 func TestEdgeGetsTheCutSegmentsOfItsUpstream(t *testing.T) {
 	t.Parallel()
 	m := startHLSMove(t, 0)
-	m.viewers = playtest.StartWith(t, playtest.Setup{Origins: []*origintest.Origin{m.old.Origin}, Upstream: m.Peer, Change: func(c *httpstream.Config) {
+	m.viewers = httpporttest.StartWith(t, httpporttest.Setup{Origins: []*origintest.Origin{m.old.Origin}, Upstream: m.Peer, Change: func(c *httpstream.Config) {
 		c.NodeID = "edge"
 		c.Cache = 16 << 20
 	}})
@@ -293,7 +293,7 @@ func TestSuccessorHasTheLastPlaylistAndTheCutSegments(t *testing.T) {
 	m.overlap(t)
 	m.old.Kill()
 	m.next.Kill()
-	successor := playtest.StartWith(t, playtest.Setup{Origins: []*origintest.Origin{startSegmenter(t, 0, 0).Origin}, Key: m.key, Change: func(c *httpstream.Config) {
+	successor := httpporttest.StartWith(t, httpporttest.Setup{Origins: []*origintest.Origin{startSegmenter(t, 0, 0).Origin}, Key: m.key, Change: func(c *httpstream.Config) {
 		c.HoldTime = time.Hour
 	}})
 	successor.Server.HLS.Load(m.Server.HLS.Save())
@@ -320,7 +320,7 @@ func TestPlaylistIsHeldWhileTheStreamIsPublished(t *testing.T) {
 	m := startHLSMove(t, 0)
 	for _, status := range []int64{http.StatusInternalServerError, http.StatusNotFound} {
 		m.old.status.Store(status)
-		if got := "/live/" + playtest.LastLine(m.Read(t, "/live/s.m3u8")); got != m.segment {
+		if got := "/live/" + httpporttest.LastLine(m.Read(t, "/live/s.m3u8")); got != m.segment {
 			t.Errorf("after %d, the playlist ends with %s; want %s", status, got, m.segment)
 		}
 	}
@@ -336,7 +336,7 @@ func TestViewerDoesNotWaitForTheNextOriginsFirstPlaylist(t *testing.T) {
 	t.Parallel()
 	atProxyAndEdge(t, func(t *testing.T, m hlsMove) {
 		t.Helper()
-		m.next.Behave(playtest.Answer(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }))
+		m.next.Behave(httpporttest.Answer(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }))
 		m.old.Kill()
 		if err := m.publisher.Recover(t.Context(), m.publisher.Origin(), io.EOF); err != nil {
 			t.Fatal(err)
@@ -354,7 +354,7 @@ func TestHLSRequestStopsWaitingForAnOriginThatIsDown(t *testing.T) {
 		t.Helper()
 		m.next.segments.Add(1)
 		m.old.Hang()
-		m.Balancer.Suspect(playtest.Static(m.old.Origin).ID, proxy.ErrOriginLost)
+		m.Balancer.Suspect(httpporttest.Static(m.old.Origin).ID, proxy.ErrOriginLost)
 		m.Do(t, http.MethodGet, m.segment) // the origin timeout is an hour
 		m.awaitDiscontinuity(t)
 	})
@@ -363,11 +363,11 @@ func TestHLSRequestStopsWaitingForAnOriginThatIsDown(t *testing.T) {
 func TestLinksOfAnEdgeSurviveAHotRestart(t *testing.T) {
 	t.Parallel()
 	m := startHLSMove(t, 16<<20)
-	successor := playtest.StartWith(t, playtest.Setup{Origins: []*origintest.Origin{m.old.Origin}, Key: m.key, Change: playtest.Caching})
+	successor := httpporttest.StartWith(t, httpporttest.Setup{Origins: []*origintest.Origin{m.old.Origin}, Key: m.key, Change: httpporttest.Caching})
 
 	successor.Server.HLS.Load(m.Server.HLS.Save())
 
-	if got := "/live/" + playtest.LastLine(successor.Read(t, "/live/s.m3u8")); got != m.segment {
+	if got := "/live/" + httpporttest.LastLine(successor.Read(t, "/live/s.m3u8")); got != m.segment {
 		t.Errorf("link = %s; want %s", got, m.segment)
 	}
 }
@@ -376,11 +376,11 @@ func TestLinksOfAnEdgeSurviveAHotRestart(t *testing.T) {
 func TestRenditionRepeatsNothing(t *testing.T) {
 	t.Parallel()
 	m := hlsMove{old: startSegmenter(t, 0, 3), next: startSegmenter(t, 8, 1), stream: lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "s"}}
-	m.viewers = playtest.StartWith(t, playtest.Setup{Origins: []*origintest.Origin{m.old.Origin, m.next.Origin}, Change: func(c *httpstream.Config) {
+	m.viewers = httpporttest.StartWith(t, httpporttest.Setup{Origins: []*origintest.Origin{m.old.Origin, m.next.Origin}, Change: func(c *httpstream.Config) {
 		c.HoldTime = time.Hour
 	}})
 	balancer := m.viewers.Balancer
-	old := playtest.Static(m.old.Origin).ID
+	old := httpporttest.Static(m.old.Origin).ID
 
 	err := balancer.Adopt(t.Context(), old, m.stream)
 	if err != nil {
@@ -389,7 +389,7 @@ func TestRenditionRepeatsNothing(t *testing.T) {
 
 	m.viewers.Read(t, "/live/s.m3u8")
 
-	err = errors.Join(balancer.Disown(t.Context(), old, m.stream), balancer.Adopt(t.Context(), playtest.Static(m.next.Origin).ID, m.stream))
+	err = errors.Join(balancer.Disown(t.Context(), old, m.stream), balancer.Adopt(t.Context(), httpporttest.Static(m.next.Origin).ID, m.stream))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,9 +12,9 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/http/httpstream"
 	"srsx/proxy/origin/kind"
-	"srsx/test/origintest"
-	"srsx/test/playtest"
-	"srsx/test/proxytest"
+	"srsx/test/kit/httpporttest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/proxytest"
 )
 
 func TestMain(m *testing.M) { proxytest.VerifyMain(m) }
@@ -33,7 +33,7 @@ func (l layouts) Of(o lb.Origin) kind.Profile {
 
 func playlistAt(file string) http.HandlerFunc {
 	mux := http.NewServeMux()
-	mux.Handle(file, playtest.Playlist(playtest.Listing("cam-1.ts")))
+	mux.Handle(file, httpporttest.Playlist(httpporttest.Listing("cam-1.ts")))
 	return mux.ServeHTTP
 }
 
@@ -60,7 +60,7 @@ func TestFirstViewerOfANewPeerFindsThePlaylist(t *testing.T) {
 		config.AwaitKind = func(context.Context, lb.Origin) { origins.isKnown.Store(true) }
 	}
 
-	playtest.InEachRole(t, playlistAt("/live/cam/index.m3u8"), change, func(t *testing.T, p *playtest.Peer) {
+	httpporttest.InEachRole(t, playlistAt("/live/cam/index.m3u8"), change, func(t *testing.T, p *httpporttest.Peer) {
 		t.Helper()
 		if text := p.Read(t, "/live/cam.m3u8"); !strings.Contains(text, "cam-1.ts") {
 			t.Errorf("the first request got %q; want the playlist", text)
@@ -89,7 +89,7 @@ func TestPlaylistIsFoundAtItsOtherAddress(t *testing.T) {
 			}
 		}
 
-		playtest.InEachRole(t, playlistAt(c.has), change, func(t *testing.T, p *playtest.Peer) {
+		httpporttest.InEachRole(t, playlistAt(c.has), change, func(t *testing.T, p *httpporttest.Peer) {
 			t.Helper()
 			questions.Store(0)
 			if text := p.Read(t, c.asked+"?token=first"); !strings.Contains(text, "cam-1.ts") || questions.Load() > 0 {
@@ -118,15 +118,15 @@ func TestPlaylistIsFoundAtItsOtherAddress(t *testing.T) {
 
 func TestPrintedAddressLeadsToAPathOfOnePart(t *testing.T) {
 	t.Parallel()
-	origin := origintest.Start(t, origintest.Config{Script: playtest.Answer(playlistAt("/cam/index.m3u8"))})
-	with := playtest.Setup{Origins: []*origintest.Origin{origin}, Change: func(c *httpstream.Config) {
+	origin := origintest.Start(t, origintest.Config{Script: httpporttest.Answer(playlistAt("/cam/index.m3u8"))})
+	with := httpporttest.Setup{Origins: []*origintest.Origin{origin}, Change: func(c *httpstream.Config) {
 		c.VHosts = c.VHosts.WithDialects(layouts(func(lb.Origin) kind.Layout { return kind.InFolder }))
 	}}
-	with.Upstream = playtest.StartWith(t, with)
+	with.Upstream = httpporttest.StartWith(t, with)
 	openPublisher(t, with.Upstream, lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "cam"})
-	with.Change = playtest.AsEdge
+	with.Change = httpporttest.AsEdge
 
-	for _, p := range []*playtest.Peer{with.Upstream, playtest.StartWith(t, with)} {
+	for _, p := range []*httpporttest.Peer{with.Upstream, httpporttest.StartWith(t, with)} {
 		if text := p.Read(t, "/live/cam.m3u8"); !strings.Contains(text, "cam-1.ts") {
 			t.Errorf("playlist = %q; want that of the path cam", text)
 		}
@@ -139,14 +139,14 @@ func TestLinksThatAreBoundToTheClientsAddress(t *testing.T) {
 		client := r.Header.Get("X-Forwarded-For")
 		w.Header().Set("Cache-Control", "private")
 		if strings.HasSuffix(r.URL.Path, ".m3u8") {
-			_, _ = io.WriteString(w, playtest.Listing("cam-1.m4s?bound="+client))
+			_, _ = io.WriteString(w, httpporttest.Listing("cam-1.m4s?bound="+client))
 		} else if r.URL.Query().Get("bound") != client {
 			w.WriteHeader(http.StatusUnauthorized)
 		}
 	}
 
-	playtest.InEachRole(t, serve, nil, func(t *testing.T, p *playtest.Peer) {
+	httpporttest.InEachRole(t, serve, nil, func(t *testing.T, p *httpporttest.Peer) {
 		t.Helper()
-		p.Read(t, "/live/"+playtest.LastLine(p.Read(t, "/live/cam.m3u8")))
+		p.Read(t, "/live/"+httpporttest.LastLine(p.Read(t, "/live/cam.m3u8")))
 	})
 }

@@ -13,7 +13,7 @@ import (
 	"srsx/proxy/http/hls/route"
 	"srsx/proxy/media/mpd"
 	"srsx/proxy/session/show"
-	"srsx/test/proxytest"
+	"srsx/test/kit/proxytest"
 )
 
 // manifestOf returns a manifest that starts with the fake clock.

@@ -15,9 +15,9 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/http/httpstream"
 	"srsx/proxy/origin/kind"
-	"srsx/test/origintest"
-	"srsx/test/playtest"
-	"srsx/test/waittest"
+	"srsx/test/kit/httpporttest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/waittest"
 )
 
 // product serves the HLS of live/cam as one kind of origin does. Each segment holds the product's name.
@@ -32,7 +32,7 @@ type product struct {
 func startProduct(t *testing.T, name string) *product {
 	t.Helper()
 	p := &product{name: name}
-	p.Origin = origintest.Start(t, origintest.Config{Script: playtest.Answer(p.ServeHTTP)})
+	p.Origin = origintest.Start(t, origintest.Config{Script: httpporttest.Answer(p.ServeHTTP)})
 	return p
 }
 
@@ -82,7 +82,7 @@ func (products) Fleet() kind.Fleet { return kind.Fleet{} }
 func (all products) Of(o lb.Origin) kind.Profile {
 	profile := kind.Profile{Known: true}
 	for _, p := range all {
-		if playtest.Static(p.Origin).ID == o.ID && p.isMediaMTX() {
+		if httpporttest.Static(p.Origin).ID == o.ID && p.isMediaMTX() {
 			profile.Dialect = kind.Dialect{Playlists: kind.InFolder, FragmentedHLS: p.name == "fmp4"}
 		}
 	}
@@ -91,7 +91,7 @@ func (all products) Of(o lb.Origin) kind.Profile {
 
 // mixedMove is a player whose stream has gone from one product to another.
 type mixedMove struct {
-	*playtest.Peer
+	*httpporttest.Peer
 
 	first, next *product
 	polled      string
@@ -107,7 +107,7 @@ func startMixedMove(t *testing.T, from, to string, cache int64) mixedMove {
 func startBeforeMove(t *testing.T, from, to string, cache int64) mixedMove {
 	t.Helper()
 	m := mixedMove{first: startProduct(t, from), next: startProduct(t, to)}
-	m.Peer = playtest.StartWith(t, playtest.Setup{Origins: []*origintest.Origin{m.first.Origin}, Change: func(c *httpstream.Config) {
+	m.Peer = httpporttest.StartWith(t, httpporttest.Setup{Origins: []*origintest.Origin{m.first.Origin}, Change: func(c *httpstream.Config) {
 		c.VHosts = c.VHosts.WithDialects(products{m.first, m.next})
 		c.Cache = cache
 		c.HoldTime = time.Hour
@@ -121,13 +121,13 @@ func (m mixedMove) move(t *testing.T) {
 	t.Helper()
 	stream := lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "cam"}
 	m.Register(t, m.next.Origin)
-	if err := m.Balancer.Move(t.Context(), stream, playtest.Static(m.next.Origin).ID); err != nil {
+	if err := m.Balancer.Move(t.Context(), stream, httpporttest.Static(m.next.Origin).ID); err != nil {
 		t.Fatal(err)
 	}
 	openPublisher(t, m.Peer, stream)
 }
 
-func openPublisher(t *testing.T, p *playtest.Peer, stream lb.Stream) {
+func openPublisher(t *testing.T, p *httpporttest.Peer, stream lb.Stream) {
 	t.Helper()
 	publisher, err := p.Router.Open(t.Context(), proxy.Request{Stream: stream, Protocol: lb.RTMP, Kind: "rtmp", Publish: true})
 	if err != nil {
@@ -148,7 +148,7 @@ func (m mixedMove) start(t *testing.T, address string) string {
 		if location := response.Header.Get("Location"); location != "" {
 			address = resolveLink(t, address, location)
 		} else if strings.Contains(text, "STREAM-INF") {
-			address = resolveLink(t, address, playtest.LastLine(text))
+			address = resolveLink(t, address, httpporttest.LastLine(text))
 		} else {
 			break
 		}
@@ -194,14 +194,14 @@ func TestPlayerFollowsToAnotherKindWithMPEGTS(t *testing.T) {
 		}
 
 		for range 3 {
-			m.RequireBody(t, resolveLink(t, m.polled, playtest.LastLine(text)), m.next.name)
+			m.RequireBody(t, resolveLink(t, m.polled, httpporttest.LastLine(text)), m.next.name)
 			m.Read(t, m.polled)
 		}
 		if got := m.next.sessions.Load(); got > 2 {
 			t.Errorf("%d sessions at the next origin; want none for each poll", got)
 		}
 
-		if cuts, pending := m.Router.Cuts(playtest.Static(m.first.Origin).ID, time.Hour); len(cuts)+pending > 0 {
+		if cuts, pending := m.Router.Cuts(httpporttest.Static(m.first.Origin).ID, time.Hour); len(cuts)+pending > 0 {
 			t.Errorf("cuts = %+v, and %d pending; want none", cuts, pending)
 		}
 
@@ -228,7 +228,7 @@ func TestPlayerThatCannotFollowIsCutAndCanStartAgain(t *testing.T) {
 			return strings.Contains(text, m.next.name+"_seg0")
 		})
 
-		cuts, pending := m.Router.Cuts(playtest.Static(m.first.Origin).ID, time.Hour)
+		cuts, pending := m.Router.Cuts(httpporttest.Static(m.first.Origin).ID, time.Hour)
 		if len(cuts) != 1 || pending > 0 || !strings.Contains(cuts[0].Reason, "load its address again") {
 			t.Errorf("cuts = %+v, and %d pending; want this player", cuts, pending)
 		}
@@ -239,7 +239,7 @@ func TestEdgeRedirectsANewViewerWhenItsOwnContextIsGone(t *testing.T) {
 	t.Parallel()
 	const address = "/live/cam.m3u8?token=good"
 	m := startBeforeMove(t, "srs", "fmp4", 0)
-	edge := playtest.StartWith(t, playtest.Setup{Origins: []*origintest.Origin{m.first.Origin}, Upstream: m.Peer, Change: playtest.AsEdge})
+	edge := httpporttest.StartWith(t, httpporttest.Setup{Origins: []*origintest.Origin{m.first.Origin}, Upstream: m.Peer, Change: httpporttest.AsEdge})
 	edge.Read(t, address)
 
 	m.move(t)
@@ -267,7 +267,7 @@ func TestDrainKnowsOfAPlayerThatGetsOnlyTheLastPlaylist(t *testing.T) {
 		t.Helper()
 		waittest.Eventually(t, "the player is pending", func() bool {
 			m.Read(t, m.polled)
-			_, pending := m.Router.Cuts(playtest.Static(m.first.Origin).ID, time.Hour)
+			_, pending := m.Router.Cuts(httpporttest.Static(m.first.Origin).ID, time.Hour)
 			return pending == 1
 		})
 	})

@@ -12,7 +12,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy/media/m3u8"
-	"srsx/test/proxytest"
+	"srsx/test/kit/proxytest"
 )
 
 // folderSigner writes hints that a test can read.

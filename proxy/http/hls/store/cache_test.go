@@ -17,7 +17,7 @@ import (
 
 	"srsx/proxy"
 	"srsx/proxy/http/hls/store"
-	"srsx/test/waittest"
+	"srsx/test/kit/waittest"
 )
 
 type (

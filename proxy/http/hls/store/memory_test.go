@@ -9,7 +9,7 @@ import (
 
 	"srsx/proxy"
 	"srsx/proxy/http/hls/store"
-	"srsx/test/proxytest"
+	"srsx/test/kit/proxytest"
 )
 
 type header string

@@ -8,7 +8,7 @@ import (
 
 	"srsx/proxy/http/hls/store"
 	"srsx/proxy/panics"
-	"srsx/test/proxytest"
+	"srsx/test/kit/proxytest"
 )
 
 func TestPanicInAFetchWakesItsReaders(t *testing.T) {

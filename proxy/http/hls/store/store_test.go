@@ -14,17 +14,17 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/http/hls/store"
 	"srsx/proxy/http/httpstream"
-	"srsx/test/origintest"
-	"srsx/test/playtest"
-	"srsx/test/proxytest"
-	"srsx/test/waittest"
+	"srsx/test/kit/httpporttest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/proxytest"
+	"srsx/test/kit/waittest"
 )
 
 func TestMain(m *testing.M) { proxytest.VerifyMain(m) }
 
 // watched is a published stream whose playlist a viewer has loaded. Its last segment has arrived.
 type watched struct {
-	*playtest.Peer
+	*httpporttest.Peer
 
 	links []string
 	asked atomic.Int64 // for the last segment
@@ -35,10 +35,10 @@ func watch(t *testing.T, cacheSize int64, segment http.HandlerFunc, header ...st
 	t.Helper()
 
 	s := &watched{}
-	origin := origintest.Start(t, origintest.Config{Script: playtest.Answer(func(w http.ResponseWriter, r *http.Request) {
+	origin := origintest.Start(t, origintest.Config{Script: httpporttest.Answer(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case "/live/s.m3u8":
-			playtest.Playlist(playtest.Listing("s-1.ts", "#EXTINF:2,", "s-0.ts"))(w, r)
+			httpporttest.Playlist(httpporttest.Listing("s-1.ts", "#EXTINF:2,", "s-0.ts"))(w, r)
 		case "/live/s-1.ts":
 			s.asked.Add(1)
 			segment(w, r)
@@ -46,7 +46,7 @@ func watch(t *testing.T, cacheSize int64, segment http.HandlerFunc, header ...st
 			segment(w, r)
 		}
 	})})
-	s.Peer = playtest.StartWith(t, playtest.Setup{Origins: []*origintest.Origin{origin}, Place: time.Second, Change: func(c *httpstream.Config) {
+	s.Peer = httpporttest.StartWith(t, httpporttest.Setup{Origins: []*origintest.Origin{origin}, Place: time.Second, Change: func(c *httpstream.Config) {
 		c.Cache = cacheSize
 		c.HoldTime = time.Hour
 	}})
@@ -54,7 +54,7 @@ func watch(t *testing.T, cacheSize int64, segment http.HandlerFunc, header ...st
 	publish(t, s.Peer)
 
 	_, text := s.Do(t, http.MethodGet, "/live/s.m3u8", header...)
-	s.links = playtest.URIs(text)
+	s.links = httpporttest.URIs(text)
 	waittest.Eventually(t, "the peer asks for the segment", func() bool { return s.asked.Load() > 0 })
 
 	if got := s.get(t, header...); got != "media" {
@@ -64,7 +64,7 @@ func watch(t *testing.T, cacheSize int64, segment http.HandlerFunc, header ...st
 	return s
 }
 
-func publish(t *testing.T, p *playtest.Peer) {
+func publish(t *testing.T, p *httpporttest.Peer) {
 	t.Helper()
 
 	stream := lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "s"}
@@ -85,7 +85,7 @@ func (s *watched) get(t *testing.T, header ...string) string {
 
 func TestOriginSeesEachRequestOnce(t *testing.T) {
 	t.Parallel()
-	s := watch(t, 0, playtest.Playlist("media"))
+	s := watch(t, 0, httpporttest.Playlist("media"))
 
 	s.get(t)
 	s.get(t, "User-Agent", "another")
@@ -97,7 +97,7 @@ func TestOriginSeesEachRequestOnce(t *testing.T) {
 
 func TestSegmentOutlivesTheOnlyOrigin(t *testing.T) {
 	t.Parallel()
-	s := watch(t, 0, playtest.Playlist("media"))
+	s := watch(t, 0, httpporttest.Playlist("media"))
 
 	s.Origin.Kill()
 
@@ -152,7 +152,7 @@ func TestPrivateMediaIsNotKept(t *testing.T) {
 
 	for name, segment := range map[string]http.HandlerFunc{
 		"cookie": needs("Cookie"), "login": needs("Authorization"), "token": needs("X-Token"),
-		"private": playtest.Playlist("media", "Cache-Control", "private"), "varies": playtest.Playlist("media", "Vary", "User-Agent"),
+		"private": httpporttest.Playlist("media", "Cache-Control", "private"), "varies": httpporttest.Playlist("media", "Vary", "User-Agent"),
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -169,7 +169,7 @@ func TestPrivateMediaIsNotKept(t *testing.T) {
 
 func TestEdgeFetchesAListedSegmentOnce(t *testing.T) {
 	t.Parallel()
-	s := watch(t, 1<<20, playtest.Playlist("media"))
+	s := watch(t, 1<<20, httpporttest.Playlist("media"))
 
 	s.get(t, "User-Agent", "another")
 
@@ -180,7 +180,7 @@ func TestEdgeFetchesAListedSegmentOnce(t *testing.T) {
 
 func TestSegmentsExpire(t *testing.T) {
 	t.Parallel()
-	s := watch(t, 1<<20, playtest.Playlist("media"))
+	s := watch(t, 1<<20, httpporttest.Playlist("media"))
 
 	s.Server.HLS.Sweep(time.Now().Add(2 * store.TTL))
 	s.get(t)
@@ -194,7 +194,7 @@ func TestSegmentsExpire(t *testing.T) {
 func TestWaitingDownloadsStayWithinTheLimit(t *testing.T) {
 	const viewers, segments = 100, 30
 
-	origin := origintest.Start(t, origintest.Config{Script: playtest.Answer(func(w http.ResponseWriter, r *http.Request) {
+	origin := origintest.Start(t, origintest.Config{Script: httpporttest.Answer(func(w http.ResponseWriter, r *http.Request) {
 		if path.Ext(r.URL.Path) == ".ts" {
 			<-r.Context().Done()
 			return
@@ -205,7 +205,7 @@ func TestWaitingDownloadsStayWithinTheLimit(t *testing.T) {
 			_, _ = fmt.Fprintf(w, "#EXTINF:2,\ns-%d.ts?%s\n", i, r.URL.RawQuery)
 		}
 	})})
-	p := playtest.StartWith(t, playtest.Setup{Origins: []*origintest.Origin{origin}})
+	p := httpporttest.StartWith(t, httpporttest.Setup{Origins: []*origintest.Origin{origin}})
 	publish(t, p)
 
 	before := runtime.NumGoroutine()
