@@ -15,6 +15,7 @@ import (
 	"srsx/lb/shared"
 	"srsx/proxy/admin"
 	"srsx/proxy/channel/control"
+	"srsx/proxy/http/hls/continuity"
 	"srsx/proxy/session/show"
 	"srsx/proxy/session/streamkey"
 )
@@ -22,7 +23,7 @@ import (
 // Schema returns the tables of all parts.
 func Schema() shared.Schema {
 	return slices.Concat(reconfig.Tables(), streamkey.Tables(), control.Tables(), locate.Tables(), show.Tables(),
-		replicated.Tables(), redisPeerTables())
+		replicated.Tables(), continuity.Tables(), redisPeerTables())
 }
 
 // StartedWithState reports whether the peer has a Raft state or items of its fleet from its previous run.

@@ -45,6 +45,7 @@ type Config struct {
 	Fetch   fetch.Config
 	// Group has the other peers that fetch from origins; see [continuity.Config].
 	Group    *group.Group
+	Records lb.Store // optional
 	HoldTime time.Duration // least life of a session after its last request; default 30 s
 
 	Cache         store.Space           // of size 0: each request goes to the origin
@@ -85,7 +86,7 @@ func NewServer(config Config) *Server {
 	s.store = store.New(store.Config{Streams: s.streams, Client: config.Fetch.Client, Hold: config.HoldTime, Space: config.Cache})
 	s.metrics = newMetrics(config.Metrics, s.store.Cache)
 
-	s.playlists = continuity.New(continuity.Config{Hold: config.HoldTime, IsUp: s.streams.IsUp, Store: s.store, Group: config.Group})
+	s.playlists = continuity.New(continuity.Config{Hold: config.HoldTime, IsUp: s.streams.IsUp, Store: s.store, Group: config.Group, Records: config.Records})
 	s.fetcher = fetch.New(config.Fetch, s.streams, s.playlists, s.store)
 	s.gate.Start(s.streams, s.fetcher, config.HoldTime)
 

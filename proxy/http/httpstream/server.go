@@ -93,6 +93,7 @@ type Config struct {
 	IsStarting    func(lb.Stream) bool
 	Visit         func(lb.Stream, lb.Origin) channelview.Visit
 	Group         *group.Group
+	Records lb.Store
 	HoldTime      time.Duration
 	Cache         int64
 	CacheDir      string
@@ -137,7 +138,7 @@ func NewServer(c Config) *Server {
 		},
 		Fetch: fetch.Config{Client: s.client, Adviser: c.Adviser, AwaitKind: c.AwaitKind, IsStarting: c.IsStarting, Visit: c.Visit},
 		Cache: store.Space{Size: c.Cache, Dir: c.CacheDir},
-		Group: c.Group, HoldTime: c.HoldTime, UpstreamQuery: c.UpstreamQuery, Metrics: c.Metrics,
+		Group: c.Group, Records: c.Records, HoldTime: c.HoldTime, UpstreamQuery: c.UpstreamQuery, Metrics: c.Metrics,
 	})
 	s.live.CheckFile = s.HLS.CheckFile
 	s.live.RouteFile = s.HLS.RouteFile

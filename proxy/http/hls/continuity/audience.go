@@ -47,3 +47,7 @@ func (p *playlist) viewOf(r Request) *view {
 
 	return p.views[r.Audience]
 }
+
+func isOnlyContext(query string) bool {
+	return strings.HasPrefix(query, link.ContextParam+"=") && !strings.Contains(query, "&")
+}

@@ -2,8 +2,12 @@
 //
 // Each origin numbers its segments from its own start, and a player stops when the media
 // sequence goes back or the playlist is missing (RFC 8216 sections 6.2.2 and 6.3.4). So a
-// [Tracker] remembers the last playlist, serves it until the next origin has one, and then
+// [Tracker] serves the last playlist until the next origin has one (standin.go), and then
 // renumbers that one behind a discontinuity. A stream that never moved passes unchanged.
+//
+// The numbers are in a record for each show, which all peers share (record.go). The first peer that needs new ones
+// proposes them (decide.go): from what viewers have seen (first.go), from the other renditions (ladder.go), or from
+// the recorded moves (unseen.go). Each viewer's playlist is derived from them (derive.go, earlier.go).
 package continuity
 
 import (
@@ -36,6 +40,8 @@ type Config struct {
 	IsUp  func(fingerprint.Full) bool
 	Store Store        // default: no segment outlives its origin
 	Group *group.Group // default: this peer is alone
+	// Records has the [Tables]; default: no number outlives the peers that know it.
+	Records lb.Store
 }
 
 // Store has segments that may stay listed without their origin.
@@ -47,6 +53,7 @@ type Store interface {
 // Request is a viewer's request for a playlist.
 type Request struct {
 	Stream   lb.Stream
+	Master lb.Stream // whose master playlist has led here, or else Stream
 	Playlist string // its name, the same at all peers
 	// Audience is the same for requests that may get each other's playlist: an origin writes
 	// tokens into it. Other peers see it, so it holds no secret.
@@ -59,8 +66,9 @@ type Request struct {
 	Client    netip.Addr
 	UserAgent string
 	Show      show.ID
+	HasEncoder bool // Stream has its own, and so moves alone; false if an origin makes it
 
-	// Only Missing reads these.
+	// Only Missing and Expects read these.
 	Published bool             // the stream has a publisher, or waits for a lost one
 	Asked     fingerprint.Full // the origin that has failed the request; zero: the stream has none
 	Listed    time.Time        // when an origin last gave this very viewer the playlist; zero: never
@@ -80,6 +88,7 @@ type Tracker struct {
 
 type playlist struct {
 	asking     sync.Mutex  // held while other peers are asked, so that one request asks for all
+	deciding sync.Mutex // held while new numbers are proposed
 	isPersonal atomic.Bool // see audience.go
 
 	mu sync.Mutex // guards the rest
@@ -94,12 +103,28 @@ type playlist struct {
 	label       Label
 	parsed      weak.Pointer[view] // the last version, with only its window and its text
 	used        time.Time          // guarded by Tracker.mu: the last request
+
+	stream lb.Stream
+	recorded recorded
+	written time.Time // when completeRecord last wrote
+	olderPeerSeen time.Time // when a peer without records last had viewers
+
+	// See unseen.go.
+	watched time.Time // until then, viewers of living peers have reloaded it without a break
+	missed time.Time // since then, no origin has continued it
+	isEarly bool // the last response had only old segments
+	firstLook int // where the first of those has ended; 0: there was none
+
+	// See earlier.go.
+	lostRuns int // the origins of the runs before this one have lost their files
+	checked, silentSince, recallFailed time.Time
 }
 
 // view is the last playlist of one audience.
 type view struct {
 	*window
 
+	server lb.OriginID // that has sent it, if this peer has asked
 	text           string           // as the origin wrote it, but for the hls_ctx; empty: it came from another peer
 	seen, advanced time.Time        // when it last arrived, and last had a new segment
 	failed         bool             // an origin has failed since
@@ -117,42 +142,48 @@ func New(config Config) *Tracker {
 	return t
 }
 
-// Continue records an origin's playlist and returns the viewer's version, or nil if that is the
-// same.
-func (t *Tracker) Continue(ctx context.Context, r Request, server lb.OriginID, origin fingerprint.Full, text []byte) []link.Section {
+// Response is an origin's media playlist.
+type Response struct {
+	Server lb.OriginID
+	Origin fingerprint.Full
+	Text   []byte
+}
+
+// Continue returns the viewer's version of a playlist, or nil if that is the origin's. isEarly means that there is none
+// yet, because the origin lists only segments from before the move. read may be nil.
+func (t *Tracker) Continue(ctx context.Context, r Request, response Response, read Reader) (sections []link.Section, isEarly bool) {
 	p := t.find(r.Playlist)
-	fresh := t.newView(r, origin, text)
+	fresh := t.newView(r, response.Origin, response.Text)
 	if fresh.window == nil {
 		if p != nil && hasNoSegmentYet(fresh.text) {
 			r.Listed = time.Now()
-			return t.Missing(ctx, r, origin)
+			return t.Missing(ctx, r, response.Origin), false
 		}
-		return nil
+		return nil, false
 	}
 	if p == nil && !fresh.ended() {
 		p = t.add(r.Playlist)
 	}
 	if p == nil {
-		return nil
+		return nil, false
 	}
 
 	p.noteTokens(r, fresh)
 	last := p.awaitDeparture(ctx, r)
 	if last != nil {
-		return last.render(r.Context)
+		return last.render(r.Context), false
 	}
+
+	fresh.server = response.Server
 	fresh.Context = r.Context != ""
-	t.consult(ctx, p, r, func() bool {
-		v := p.viewOf(r)
-		isStale := time.Since(p.seen) > fresh.targets(3)
-		isOfFormerRun := v != nil && v.next() < p.Start
-		return isStale || isOfFormerRun || !p.isOf(r) || p.hasMoved(fresh) || p.hasRestarted(r, fresh)
-	})
-	w := t.advance(p, r, server, fresh)
-	if w != nil {
-		return w.render(r.Context)
+	isReady := t.settle(ctx, p, &r, fresh, read)
+
+	w, isEarly := t.advance(ctx, p, &r, fresh, isReady, t.recall(p, &r, fresh, read))
+	if w == nil {
+		return nil, isEarly
 	}
-	return nil
+
+	return w.render(r.Context), false
 }
 
 // newView returns a view of an origin's playlist, whose window may be nil. Viewers that get the same version share
@@ -186,78 +217,86 @@ func hasNoSegmentYet(text string) bool {
 	return m.Target > 0 && m.Next.Segment == m.First+m.Skipped
 }
 
-// advance stores a playlist and returns the window to serve; nil: the origin's own.
-func (t *Tracker) advance(p *playlist, r Request, server lb.OriginID, fresh *view) *window {
+// advance stores a playlist and returns the window to serve; nil: the origin's own, or none yet. recalled may be nil.
+func (t *Tracker) advance(ctx context.Context, p *playlist, r *Request, fresh *view, isReady bool, recalled *view) (w *window, isEarly bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	now := time.Now()
-	origin := fresh.last().Origin
+
 	if r.Show.Precedes(p.Show) { // a late response
-		return nil
+		return nil, false
 	}
 
-	isNewShow := !p.isOf(r) && p.Next > 0
+	p.isEarly = !isReady || p.hasChanged(r, fresh)
+	if p.isEarly {
+		if isReady && p.isOf(*r) {
+			w = p.viewOf(*r).stored()
+		}
+		if w != nil && p.isWatched(w) {
+			p.watched = time.Now()
+		}
+
+		return w, !fresh.ended()
+	}
+
 	t.enterShow(p, r.Show)
+	p.noteResponse(r, fresh)
+	t.completeRecord(ctx, p, r)
 
-	before := p.viewOf(r)
-	if isNewShow || p.hasMoved(fresh) || p.hasRestarted(r, fresh) {
-		if !isNewShow && (p.isLate(r, origin) || p.leaving != nil) {
-			return before.stored()
-		}
-		first := p.firstOfRun(fresh.window, before.stored(), server)
-		if isNewShow {
-			first = p.firstOfShow(fresh.window)
-		}
-		if first >= fresh.next() {
-			return before.stored()
-		}
-		p.restart(origin, first, before.stored())
-		if p.arrival.Origin == origin && p.arrival.Sequence == first {
-			p.FirstDuration = p.arrival.Duration
-		}
-		p.arrival = Arrival{}
-		p.began = now
-		p.edge = now
+	if recalled == nil || recalled.next() != p.Start { // the next run may have begun meanwhile
+		recalled = p.earlierView(r, fresh.window)
 	}
-	p.Origin = origin
-	p.Server = server
-	p.Relayed = fresh.isRelayed()
+
+	v := t.follow(p, r, recalled, fresh)
+	t.store(p, p.audienceOf(*r), v)
+	if !p.isRewritten() {
+		return nil, false
+	}
+
+	if common := p.views[everyone]; (common == nil || v.next() > common.next()) && v.isForEveryone() {
+		t.store(p, everyone, new(*v))
+	}
+
+	return v.window, false
+}
+
+// noteResponse gives our numbers to a response of the present run. p.mu is held.
+func (p *playlist) noteResponse(r *Request, fresh *view) {
+	now := time.Now()
+
+	p.stream = r.Stream
+	p.numbering = p.at(fresh)
 	p.seen = now
+	p.watched = now
+	p.missed = time.Time{}
+	p.firstLook = 0
 	p.noteEdge(fresh.window, now)
-	p.renumber(fresh.window)
+
+	fresh.window = p.apply(fresh.window)
 	fresh.seen = now
 	fresh.advanced = now
-	switch {
-	case before == nil:
-	case fresh.next() < before.next(): // responses arrived out of order
-		fresh = before
-	default:
-		if fresh.next() == before.next() {
-			fresh.advanced = before.advanced
-		}
-		p.join(before.window, fresh.window, func(s segment) bool { return t.isAvailable(p, r, before, s) })
-	}
-	t.store(p, p.audienceOf(r), fresh)
-	if p.Run == 0 {
-		return nil
-	}
-	return fresh.window
+
+	p.noteListed(fresh.window)
+	p.Forecast = p.Forecast.checked(fresh.window, p.Next, now)
 }
 
-// isAvailable reports whether the viewers of v can still fetch a segment of a former run. p.mu is held.
-func (t *Tracker) isAvailable(p *playlist, r Request, v *view, s segment) bool {
-	if !t.isRecent(v) {
-		return false
+// follow returns the version that comes after before, which may be nil. p.mu is held.
+func (t *Tracker) follow(p *playlist, r *Request, before, fresh *view) *view {
+	if before == nil {
+		return fresh
+	}
+	if fresh.next() < before.next() { // responses arrived out of order
+		return before
 	}
 
-	isOverwritten := s.Origin == p.Origin // that origin has started again
-	wasHandedOff := p.leftRuns == p.Run && len(p.Former) > 0 && p.Former[0].Origin == s.Origin
-	if !isOverwritten && (wasHandedOff || t.config.IsUp(s.Origin)) {
-		return true
+	if fresh.next() == before.next() {
+		fresh.advanced = before.advanced
 	}
 
-	return t.config.Store != nil && t.config.Store.Has(r, s.Origin, s.Run, s.URI)
+	fresh.window = p.join(before.window, fresh.window, func(s segment) place { return t.placeOf(p, *r, before, s) })
+
+	return fresh
 }
+
 
 func (v *view) stored() *window {
 	if v == nil {
@@ -266,116 +305,13 @@ func (v *view) stored() *window {
 	return v.window
 }
 
-func (w *window) targets(n int) time.Duration { return time.Duration(n*w.Target) * time.Second }
 
-func (p *playlist) hasMoved(fresh *view) bool {
-	isBetweenPeers := p.Relayed && fresh.isRelayed()
-	return p.Next > 0 && fresh.last().Origin != p.Origin && !isBetweenPeers
-}
 
-// isLate reports whether the former origin answers a request from the time of the move. A peer
-// may hear of a move a moment after the others.
-func (p *playlist) isLate(r Request, origin fingerprint.Full) bool {
-	const lag = 250 * time.Millisecond
-	return len(p.Former) > 0 && origin == p.Former[0].Origin && r.Sent.Before(p.began.Add(lag))
-}
 
-// hasRestarted reports whether the origin's numbers went back. A late response or a lagging cache
-// does not count.
-func (p *playlist) hasRestarted(r Request, fresh *view) bool {
-	next := fresh.next() + p.Offset
-	before := p.viewOf(r)
-	if next <= p.Start {
-		return true
-	}
-	if before == nil || r.Sent.Before(before.advanced) {
-		return false
-	}
-	if p.hasForgottenRun(before.window, fresh.window) && fresh.indexOf(before.last()) >= 0 {
-		return true
-	}
-	if next >= before.next() {
-		// MediaMTX starts again at 0 under new names, and may have reached the old number by now.
-		last := before.last()
-		return fresh.first() == 0 && last.Run == p.Run && fresh.renames(last.Sequence-p.Offset, last.name())
-	}
-	const maxLag = 2 // segments
-	lags := before.next()-next <= maxLag && time.Since(before.advanced) < before.targets(3)
-	isFromZero := fresh.first() == 0 && !p.Relayed
-	return !lags || isFromZero
-}
 
-// Missing returns the last playlist in place of one that an origin does not have yet; origin is zero if none
-// is reachable. It returns nil if the stream has ended: it was on that origin all along, and is not published.
-func (t *Tracker) Missing(ctx context.Context, r Request, origin fingerprint.Full) []link.Section {
-	r.Asked = cmp.Or(origin, r.Asked)
 
-	p := t.find(r.Playlist)
-	if p == nil && !t.config.Group.IsSingle() {
-		p = t.add(r.Playlist)
-	}
-	if p == nil {
-		return nil
-	}
-	t.consult(ctx, p, r, func() bool {
-		v := p.viewOf(r)
-		if v == nil { // names that do not exist must not use up the questions
-			return time.Since(p.asked) > time.Second && t.questions.Tokens() > questionBurst/2
-		}
-		hasFailedBefore := v.failed && v.failedAt == origin
-		return v.last().Origin != origin && !hasFailedBefore
-	})
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	v := p.viewOf(r)
-	switch {
-	case v == nil || !p.isOf(r) || !t.mayStandIn(v, r):
-		return nil
-	case v.failed || v.last().Origin != origin:
-		v.failed = true
-		v.failedAt = origin
-	case r.Published:
-		v.dropped = true
-	default:
-		return nil
-	}
-	if !t.holds(v) {
-		return nil
-	}
-	if v.Context && r.Context == "" {
-		// SRS answers a new viewer with a master that leads to a context.
-		uri := r.Path + "?" + link.JoinQuery(r.Query, link.ContextParam+"="+link.NewContext())
-		text := "#EXTM3U\n#EXT-X-STREAM-INF:BANDWIDTH=1,AVERAGE-BANDWIDTH=1\n" + uri + "\n"
-		return []link.Section{{Text: []byte(text), Origin: origin}}
-	}
-	if last := v.last(); last.Run == 0 && v.skipped == 0 && v.text != "" {
-		return []link.Section{{Text: withContext([]byte(v.text), r.Context), Origin: last.Origin}}
-	}
-	return v.render(r.Context)
-}
 
-// mayStandIn reports whether a viewer may get a last playlist, which others of its audience have got too. The
-// answer of a living origin may be a refusal. So it stands, unless that origin has just accepted this very viewer.
-// p.mu is held.
-func (t *Tracker) mayStandIn(v *view, r Request) bool {
-	writer := v.last().Origin
-	v.wasDown = v.wasDown || !t.config.IsUp(writer)
 
-	isAway := v.wasDown || r.Asked != writer
-	isPull := !r.Client.IsValid()
-
-	return isAway || isPull || v.seen.Sub(r.Listed) < v.targets(3)
-}
-
-// holds reports whether a playlist may still stand in for a missing one.
-func (t *Tracker) holds(v *view) bool {
-	return !v.ended() && t.isRecent(v)
-}
-
-// isRecent reports whether a playlist may still have viewers. The segments of an older one are not live.
-func (t *Tracker) isRecent(v *view) bool {
-	return time.Since(v.seen) <= max(t.config.Hold, v.targets(3))
-}
 
 // Status is the state of a viewer's playlist at one origin.
 type Status struct {
@@ -396,7 +332,7 @@ func (t *Tracker) Status(r Request, origin fingerprint.Full) Status {
 	isInterrupted := v != nil && (v.failed || v.dropped)
 	isWritten := (p.Origin == origin || p.Relayed) && !isInterrupted
 
-	status := Status{Offset: p.Offset, IsRenumbered: p.Run > 0, IsKnown: p.Next == 0 || isWritten, Label: p.label}
+	status := Status{Offset: p.Offset, IsRenumbered: p.isRewritten(), IsKnown: p.Next == 0 || isWritten, Label: p.label}
 	status.IsAwaited = !isWritten && v != nil && p.isOf(r) && !p.Relayed && t.holds(v)
 	if time.Since(p.seen) <= t.config.Hold {
 		status.Writer = p.Origin

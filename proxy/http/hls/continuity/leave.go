@@ -103,15 +103,15 @@ func (t *Tracker) Extend(ctx context.Context, r Request, origin fingerprint.Full
 		return
 	}
 	p.noteEdge(fresh, r.Sent)
-	p.renumber(fresh)
+	fresh = p.apply(fresh)
+	p.noteListed(fresh)
 
 	own := p.audienceOf(r)
 	for audience, before := range maps.Clone(p.views) {
 		mayHaveIt := audience == own || fresh.continues(before.window)
 		if mayHaveIt && fresh.next() > before.next() {
-			w := *fresh
+			w := *p.join(before.window, fresh, func(s segment) place { return t.placeOf(p, r, before, s) })
 			w.Context = before.Context
-			p.join(before.window, &w, func(s segment) bool { return t.isAvailable(p, r, before, s) })
 			t.store(p, audience, &view{window: &w, seen: r.Sent, advanced: r.Sent})
 		}
 	}

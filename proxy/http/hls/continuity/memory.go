@@ -11,7 +11,7 @@ const (
 	// maxMemory bounds what a tracker keeps, in bytes. Beyond it further playlists pass
 	// untracked, and further audiences get the numbers without the last playlist.
 	maxMemory    = 128 << 20
-	playlistCost = 512 // bytes, beside its name
+	playlistCost = 1536 // bytes, beside its name
 
 	// Lifetimes after the last use.
 	viewTTL       = time.Minute // and three target durations
@@ -102,7 +102,7 @@ func (t *Tracker) Sweep(now time.Time) {
 			}
 		}
 		lifetime := Memory
-		if p.Run == 0 { // its numbers are the origin's
+		if !p.isRewritten() { // its numbers are the origin's
 			lifetime = sweepInterval
 		}
 		if len(p.views) == 0 && time.Since(p.used) > lifetime {

@@ -7,22 +7,23 @@ import (
 	"srsx/lb/group"
 )
 
-// A load balancer may send each request of a player to another peer, so all need the same
-// numbers. A peer asks the others when it first sees a playlist and when the stream moves, and
-// takes the numbering that is furthest on.
+// The record does not change with each segment, and a dead origin cannot be asked. So only the peers know the last
+// playlist that players have seen, and a load balancer may send each request to another one. A peer asks them before it
+// proposes numbers, and when it gets a playlist's first viewer. Earlier releases have no record, and need the answers too.
 
-const callPlaylist = group.Call[question, record](group.Playlist)
+const callPlaylist = group.Call[question, report](group.Playlist)
 
 type question struct {
 	Playlist string `json:"hls_playlist"`
 	Audience string `json:"hls_audience"`
 }
 
-// record is what a peer knows of a playlist.
-type record struct {
+// report is what a peer knows of a playlist.
+type report struct {
 	Numbering  numbering     `json:"numbering"`
 	RunAge     time.Duration `json:"run_age"`
 	EdgeAge    time.Duration `json:"edge_age,omitempty"` // 0: unknown
+	WatchAge time.Duration `json:"watch_age,omitempty"` // 0: the peer has no records
 	Window     *window       `json:"window,omitempty"`   // of the audience
 	Age        time.Duration `json:"age,omitempty"`      // of Window
 	IsPersonal bool          `json:"personal,omitempty"`
@@ -67,7 +68,7 @@ func (t *Tracker) consult(ctx context.Context, p *playlist, r Request, needed fu
 	p.asked = time.Now()
 }
 
-func (t *Tracker) adopt(p *playlist, audience string, theirs record) {
+func (t *Tracker) adopt(p *playlist, audience string, theirs report) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
@@ -76,18 +77,25 @@ func (t *Tracker) adopt(p *playlist, audience string, theirs record) {
 	}
 
 	now := time.Now()
-	if theirs.Numbering.Run > p.Run {
-		p.began = now.Add(-theirs.RunAge)
-		p.arrival = Arrival{}
+	if theirs.Numbering.Run > 0 && theirs.Numbering.Began.IsZero() {
+		theirs.Numbering.Began = now.Add(-theirs.RunAge)
 	}
-	if theirs.Numbering.isAhead(p.numbering) {
-		t.enterShow(p, theirs.Numbering.Show)
-		p.numbering = theirs.Numbering
+
+	if t.learn(p, theirs.Numbering) {
 		p.edge = time.Time{}
 		if theirs.EdgeAge > 0 {
 			p.edge = now.Add(-theirs.EdgeAge)
 		}
 	}
+
+	age := cmp.Or(theirs.WatchAge, theirs.EdgeAge)
+	if watched := now.Add(-age); age > 0 && p.isSameRun(&theirs.Numbering) && watched.After(p.watched) {
+		p.watched = watched
+	}
+	if theirs.WatchAge == 0 && theirs.Window != nil {
+		p.olderPeerSeen = now.Add(-theirs.Age)
+	}
+
 	w := theirs.Window
 	if w == nil || len(w.Segments) == 0 || theirs.Numbering.Show != p.Show {
 		return
@@ -97,22 +105,23 @@ func (t *Tracker) adopt(p *playlist, audience string, theirs record) {
 	}
 }
 
-func (t *Tracker) answer(_ context.Context, q question) (record, error) {
+func (t *Tracker) answer(_ context.Context, q question) (report, error) {
 	t.mu.Lock()
 	p := t.playlists[q.Playlist]
 	t.mu.Unlock()
 
 	if p == nil {
-		return record{}, group.ErrNotMine
+		return report{}, group.ErrNotMine
 	}
 
-	return p.record(q.Audience), nil
+	return p.report(q.Audience), nil
 }
 
-func (p *playlist) record(audience string) record {
+func (p *playlist) report(audience string) report {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	r := record{Numbering: p.numbering, RunAge: min(time.Since(p.began), time.Hour), IsPersonal: p.isPersonal.Load()}
+	r := report{Numbering: p.numbering, RunAge: min(time.Since(p.began), time.Hour), IsPersonal: p.isPersonal.Load()}
+	r.WatchAge = min(max(time.Since(p.watched), 1), math.MaxInt64/2)
 	if !p.edge.IsZero() {
 		r.EdgeAge = time.Since(p.edge)
 	}

@@ -16,6 +16,7 @@ import (
 func (w *window) render(context string) (sections []link.Section) {
 	const minVersion = 3 // has IV and fractions of seconds
 	first := w.Segments[0]
+	first.Marked = first.Marked && first.Discontinuity > 0
 	if first.Marked {
 		first.Discontinuity--
 	}
@@ -37,6 +38,8 @@ func (w *window) render(context string) (sections []link.Section) {
 			}
 		} else if i > 0 {
 			s.Inherited = nil
+		} else {
+			s.Marked = first.Marked
 		}
 		text = s.append(text)
 	}

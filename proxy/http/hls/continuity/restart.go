@@ -11,9 +11,9 @@ import (
 // maxSavedViews bounds the last playlists that a hot restart passes on, in bytes by [window.size].
 const maxSavedViews = 32 << 20
 
-// savedPlaylist is a playlist in a hot restart. Earlier releases know only the record.
+// savedPlaylist is a playlist in a hot restart. Earlier releases know only the report.
 type savedPlaylist struct {
-	record
+	report
 
 	Views map[string]savedView `json:"views,omitempty"` // by audience
 	Label Label                `json:"label,omitzero"`
@@ -32,7 +32,7 @@ func (t *Tracker) Save() []byte {
 	all := make(map[string]savedPlaylist, len(t.playlists))
 	room := maxSavedViews
 	for name, p := range t.playlists {
-		saved := savedPlaylist{record: p.record(""), Views: make(map[string]savedView)}
+		saved := savedPlaylist{report: p.report(""), Views: make(map[string]savedView)}
 		p.mu.Lock()
 		saved.Label = p.label
 		for audience, v := range p.views {
@@ -60,10 +60,10 @@ func (t *Tracker) Load(text []byte) {
 		if p == nil {
 			return
 		}
-		t.adopt(p, "", saved.record)
+		t.adopt(p, "", saved.report)
 		t.SetLabel(Request{Playlist: name}, saved.Label)
 		for audience, v := range saved.Views {
-			t.adopt(p, audience, record{Numbering: saved.Numbering, Window: v.Window, Age: v.Age})
+			t.adopt(p, audience, report{Numbering: saved.Numbering, Window: v.Window, Age: v.Age, WatchAge: saved.WatchAge})
 		}
 	}
 }

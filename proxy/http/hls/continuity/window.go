@@ -130,3 +130,26 @@ func parse(text string, origin fingerprint.Full) *window {
 	}
 	return w
 }
+
+func durationOf(segments []segment) (sum time.Duration) {
+	for i := range segments {
+		sum += segments[i].Duration()
+	}
+	return sum
+}
+
+func (w *window) targets(n int) time.Duration { return time.Duration(n*w.Target) * time.Second }
+
+// hasStart reports whether the origin still lists the first segment of a publisher.
+func (w *window) hasStart() bool { return w.first() == 0 || w.Segments[0].Marked }
+
+// lastMarked returns the number of the segment after the last discontinuity, or of the first.
+func (w *window) lastMarked() int {
+	for _, s := range slices.Backward(w.Segments) {
+		if s.Marked {
+			return s.Sequence
+		}
+	}
+
+	return w.firstWithMedia()
+}

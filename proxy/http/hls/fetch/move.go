@@ -19,13 +19,13 @@ import (
 
 // TrackedRequest names a playlist for the tracker. Requests with equal credentials and unlisted
 // vhost are one audience. Peers exchange these names, so their form must not change.
-func TrackedRequest(stream lb.Stream, u *url.URL, unlisted string, credentials ...string) continuity.Request {
+func TrackedRequest(stream, master lb.Stream, u *url.URL, unlisted string, credentials ...string) continuity.Request {
 	if unlisted != "" {
 		credentials = append(credentials, unlisted)
 	}
 	sum := Digest(credentials...)
 	return continuity.Request{
-		Stream: stream, Playlist: stream.String() + " " + u.EscapedPath(), Audience: hex.EncodeToString(sum[:16]), Sent: time.Now(),
+		Stream: stream, Master: master, Playlist: stream.String() + " " + u.EscapedPath(), Audience: hex.EncodeToString(sum[:16]), Sent: time.Now(),
 		Path: identify.RawPath(u),
 	}
 }

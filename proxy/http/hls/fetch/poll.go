@@ -12,6 +12,7 @@ import (
 	"srsx/lb"
 	"srsx/lb/jobs"
 	"srsx/proxy/http/hls/admit"
+	"srsx/proxy/http/hls/continuity"
 	"srsx/proxy/http/hls/link"
 	"srsx/proxy/http/hls/route"
 	"srsx/proxy/http/hls/store"
@@ -64,6 +65,20 @@ func (p *Poll) LookUpShow() {
 
 // Run asks the origin, and sets the results.
 func (p *Poll) Run(ctx context.Context) error {
+	for began := time.Now(); ; {
+		err := p.runOnce(ctx)
+		if err != nil || !p.isEarly(began) {
+			return err
+		}
+
+		p.Close()
+		if !jobs.Sleep(ctx, firstSegmentInterval) {
+			return context.Cause(ctx)
+		}
+	}
+}
+
+func (p *Poll) runOnce(ctx context.Context) error {
 	const maxTries = 3
 
 	p.Hint.Fresh = false // a playlist comes from the stream's current origin
@@ -263,7 +278,25 @@ func (p *Poll) finish(ctx context.Context, text []byte) {
 		f.followRendition(p.Via, &p.Source, own.Origin) //nolint:contextcheck // a handoff outlives the request
 	}
 
-	p.Sections = f.Playlists.Continue(ctx, p.Tracked, p.Origin.ID, own.Origin, text)
+	placement, _, _ := f.Streams.Finder.Lookup(p.Tracked.Stream)
+	p.Tracked.HasEncoder = placement.Publishing && !placement.Found()
+
+	var isEarly bool
+	read := func(server lb.OriginID) (fingerprint.Full, string) { return p.readEarlier(ctx, server) }
+	p.Sections, isEarly = f.Playlists.Continue(ctx, p.Tracked, continuity.Response{Server: p.Origin.ID, Origin: own.Origin, Text: text}, read)
+	if isEarly {
+		p.Response.Status = http.StatusNotFound
+		p.Response.SetBody(nil)
+
+		return
+	}
+
+	if len(p.Sections) > 1 {
+		if check := f.Playlists.DueCheck(p.Tracked); check != nil {
+			go p.reader(lb.Origin{}).checkEarlier(f.ctx, check) //nolint:contextcheck // it outlives the request
+		}
+	}
+
 	if p.Sections == nil {
 		p.Sections = []link.Section{own}
 	} else {

@@ -232,7 +232,12 @@ func (f *Fetcher) isOtherWriter(via *admit.Session, h link.Hint, origin lb.Origi
 		return false
 	}
 
-	writer, known := f.Streams.FindOrigin(h.Origin)
+	writer, isGone := f.keeperOf(via.Key.Stream, h.Origin)
+	if isGone {
+		return true
+	}
+
+	known := writer.ID != ""
 	if left := via.Former.Load(); left != nil && route.FingerprintOf(*left) == h.Origin {
 		writer.ID = left.ID
 		known = true
@@ -249,7 +254,7 @@ func (f *Fetcher) originFor(via *admit.Session, h link.Hint) (origin lb.Origin, 
 	if !h.Fresh || h.Origin == route.FingerprintOf(origin) {
 		return origin, h.Fresh
 	}
-	if other, found := f.Streams.FindOrigin(h.Origin); found && other.State != lb.Down {
+	if other, _ := f.keeperOf(via.Key.Stream, h.Origin); other.ID != "" && other.State != lb.Down {
 		return other, true
 	}
 	return origin, false

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"srsx/proxy/http/hls/continuity"
 	"srsx/proxy/http/hls/link"
 	"srsx/proxy/http/hls/route"
 	"srsx/proxy/media/m3u8"
@@ -14,9 +15,7 @@ import (
 )
 
 const (
-	// keptWindow is how far from its end a playlist is kept.
-	keptWindow = time.Minute
-	// maxKept bounds the segments of that time.
+	// maxKept bounds the segments of [continuity.KeptWindow].
 	maxKept = 128
 	// minKept is the number of segments for which a playlist must find room: VLC plays 15 s behind the end.
 	// Otherwise too many streams would push out each other's newest segments, and none would gain.
@@ -141,7 +140,7 @@ func (s *Store) fill(sh *shelf, l *Listing, media *m3u8.Media, end uint32) {
 	q := s.newQueue(l, sh)
 	var length time.Duration
 	for _, segment := range slices.Backward(media.Segments[max(len(media.Segments)-maxKept, 0):]) {
-		if segment.Sequence < sh.next || length >= keptWindow {
+		if segment.Sequence < sh.next || length >= continuity.KeptWindow {
 			break
 		}
 

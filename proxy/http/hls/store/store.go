@@ -105,6 +105,13 @@ func (s *Store) resolve(in continuity.Request, origin fingerprint.Full, run int,
 	return fileKey{origin, s.vhostOf(in.Host), u.Path, link.QueryOfResource(link.WithRun(u.RawQuery, run)), in.Show}, u
 }
 
+// AddressOf returns the address of a URI in an origin's playlist, or nil if it leads to another host.
+func (s *Store) AddressOf(in continuity.Request, origin fingerprint.Full, uri string) *url.URL {
+	_, address := s.resolve(in, origin, 0, uri)
+
+	return address
+}
+
 // Find returns the file that a link leads to, or nil. It may still be arriving.
 func (s *Store) Find(h link.Hint, host, path, query string) *File {
 	if !h.Fresh {
