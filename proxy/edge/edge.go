@@ -8,6 +8,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/origin/kind"
 	"srsx/proxy/transport/listen"
 )
 
@@ -36,7 +37,7 @@ type Config struct {
 	Kind     string       // see PullConfig
 	Monitor  *Monitor     // see PullConfig
 
-	HasURLLogins func() bool // see PullConfig
+	Fleet func() kind.Fleet // see PullConfig
 
 	// Merge is the time for which media is batched before it is written to viewers.
 	Merge time.Duration
@@ -56,7 +57,7 @@ func NewEdge(config Config) *Edge {
 	e.hub.MaxLag = listen.WriteTimeout // an outage that a viewer survives costs it no frame
 	e.pulls = NewPulls(PullConfig{
 		Opener: config.Opener, Protocol: config.Protocol, Query: config.Query, Kind: config.Kind, Monitor: config.Monitor,
-		HasURLLogins: config.HasURLLogins, movable: true,
+		Fleet: config.Fleet, movable: true,
 	}, e.newHubStream)
 	return e
 }

@@ -10,23 +10,24 @@ import (
 
 	"srsx/proxy"
 	"srsx/proxy/edge"
+	"srsx/proxy/origin/kind"
+	"srsx/proxy/origin/mediamtx"
 )
 
 // lockedSource refuses a pull without a password.
 type lockedSource struct{ source }
 
 func (s lockedSource) Open(ctx context.Context, session proxy.Session, req edge.Request) (edge.Feed, error) {
-	if req.Query != "user=a&pass=good" && req.Authorization != "Basic good" {
+	if req.Query != "user=a&pass=good" && req.Query != "token=good" && req.Authorization != "Basic good" {
 		return nil, proxy.ErrRefused
 	}
 	return s.source.Open(ctx, session, req)
 }
 
 // watchAll starts an edge and joins viewers that stay. It returns their errors.
-func watchAll(t *testing.T, up *upstream, from edge.Source, viewers ...edge.Request) (errs []error) {
+func watchAll(t *testing.T, up *upstream, from edge.Source, dialect kind.Dialect, viewers ...edge.Request) (errs []error) {
 	t.Helper()
-	_, isLocked := from.(lockedSource)
-	e := edge.NewEdge(edge.Config{Opener: up, Source: from, HasURLLogins: func() bool { return isLocked }})
+	e := edge.NewEdge(edge.Config{Opener: up, Source: from, Fleet: func() kind.Fleet { return kind.Fleet{Known: dialect} }})
 	var running sync.WaitGroup
 	running.Go(func() { _ = e.Run(t.Context()) })
 	t.Cleanup(running.Wait)
@@ -44,7 +45,7 @@ func watchAll(t *testing.T, up *upstream, from edge.Source, viewers ...edge.Requ
 func TestPullWithALoginServesOnlyThatLogin(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		up := &upstream{alive: true, ends: make(map[string]int)}
-		errs := watchAll(t, up, lockedSource{source{up}},
+		errs := watchAll(t, up, lockedSource{source{up}}, mediamtx.Kind{}.Dialect(kind.Identity{}),
 			edge.Request{Query: "user=a&pass=good&t=1"}, edge.Request{Query: "t=2&user=a&pass=good"}, edge.Request{Authorization: "Basic good"},
 			edge.Request{}, edge.Request{Query: "user=a&pass=bad"}, edge.Request{Authorization: "Basic bad"})
 		if want := []error{nil, nil, nil, proxy.ErrRefused, proxy.ErrRefused, proxy.ErrRefused}; !slices.EqualFunc(errs, want, errors.Is) {
@@ -59,10 +60,39 @@ func TestPullWithALoginServesOnlyThatLogin(t *testing.T) {
 func TestLoginsThatUpstreamDoesNotNeedShareAPull(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		up := &upstream{alive: true, ends: make(map[string]int)}
-		errs := watchAll(t, up, source{up}, edge.Request{Query: "user=a&pass=1"}, edge.Request{Authorization: "Bearer b"}, edge.Request{})
+		errs := watchAll(t, up, source{up}, kind.Dialect{}, edge.Request{Query: "user=a&pass=1"}, edge.Request{Authorization: "Bearer b"}, edge.Request{})
 		_, pulls := up.count()
 		if err := errors.Join(errs...); err != nil || pulls != 1 || up.asked[0].Query != "" {
 			t.Errorf("%v, pulls %+v; want one, without a login", err, up.asked)
 		}
 	})
+}
+
+func TestTokenGoesUpstreamWhenTheOriginWantsIt(t *testing.T) {
+	for name, c := range map[string]struct {
+		authMethod string
+		isLocked   bool
+		refusal    error // of the viewers without the good token
+		pulls      int
+	}{
+		"at once if the origin says so": {authMethod: "jwt", pulls: 3},
+		"after a refusal":               {isLocked: true, refusal: proxy.ErrRefused, pulls: 1},
+		"not to an open origin":         {pulls: 1},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			up := &upstream{alive: true, ends: make(map[string]int)}
+			var from edge.Source = source{up}
+			if c.isLocked {
+				from = lockedSource{source{up}}
+			}
+
+			errs := watchAll(t, up, from, mediamtx.Kind{}.Dialect(kind.Identity{AuthMethod: c.authMethod}),
+				edge.Request{Query: "token=good&t=1"}, edge.Request{Query: "token=bad"}, edge.Request{})
+
+			want := []error{nil, c.refusal, c.refusal}
+			if _, pulls := up.count(); pulls != c.pulls || !slices.EqualFunc(errs, want, errors.Is) {
+				t.Errorf("%s: viewers got %v by %d pulls; want %v by %d", name, errs, pulls, want, c.pulls)
+			}
+		})
+	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/origin/kind"
 	"srsx/proxy/session/identify"
 )
 
@@ -74,9 +75,9 @@ type PullConfig struct {
 	Query    string       // sent upstream, or [ViewersQuery]; default: none
 	Kind     string       // label in lists and metrics
 	Monitor  *Monitor     // optional
-	// HasURLLogins reports whether upstream may read a password from a player's parameters; see login.go.
+	// Fleet tells in which of a player's parameters upstream may read a login; see login.go.
 	// Optional.
-	HasURLLogins func() bool
+	Fleet func() kind.Fleet
 
 	movable bool // see [proxy.Request]
 }
@@ -174,9 +175,11 @@ func (p *Pulls[S]) Join(ctx context.Context, permit *proxy.Permit, req Request, 
 
 	req.Upstream = cmp.Or(req.Upstream, req.Stream)
 	req.Page, _, _ = strings.Cut(req.Page[:min(len(req.Page), maxPage)], "?") // parameters may hold tokens
-	s, err := p.joinAs(ctx, p.withLogin(req, ""), enter)
-	if err != nil && ctx.Err() == nil && req.Authorization != "" {
-		return p.joinAs(ctx, p.withLogin(req, req.Authorization), enter)
+
+	first, second := p.attemptsOf(req)
+	s, err := p.joinAs(ctx, first, enter)
+	if err != nil && ctx.Err() == nil && second.login != first.login {
+		return p.joinAs(ctx, second, enter)
 	}
 	return s, err
 }

@@ -7,6 +7,7 @@ import (
 
 	"srsx/proxy"
 	"srsx/proxy/media/splice"
+	"srsx/proxy/origin/kind"
 	"srsx/proxy/session/follow"
 	"srsx/proxy/transport/relay"
 	"srsx/proxy/transport/rtmpwire"
@@ -20,7 +21,7 @@ type leg struct {
 	forwardsStatus bool // its start is over, so its statuses are for the client
 	fed            bool // a publisher's media goes to it
 	unpublished    bool // its origin has announced the end, and has sent a player no media since
-	isSRS          bool
+	habits         kind.RTMPHabits
 	hasPicture     bool // its origin has got a picture of H.264
 	endpoint
 	ids translator
@@ -44,7 +45,7 @@ const (
 // attach takes over a connection on which the origin has got publish or play.
 func (l *leg) attach(conn *originConn) {
 	x := l.x
-	l.isSRS = conn.isSRS
+	l.habits = conn.habits
 	l.ahead = l.endpoint.attach(x.client.config.Engine, conn.conn, rtmpwire.MaxMessage, relay.SocketConfig{
 		OnRead:       func(data []byte) { x.do(func() { l.read(data) }) },
 		OnDrain:      func() { x.do(func() {}) },
@@ -131,7 +132,7 @@ func (l *leg) read(data []byte) {
 func (l *leg) sendMedia(m rtmpwire.Message) {
 	m.StreamID = l.ids.streams.atOrigin(m.StreamID)
 	startsInMidStream := l.attempt != nil
-	if startsInMidStream && l.isSRS && !l.hasPicture {
+	if startsInMidStream && l.habits.GuessesH264 && !l.hasPicture {
 		l.markFirstPicture(&m)
 	}
 	l.out.Queue(&m)

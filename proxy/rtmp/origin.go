@@ -14,6 +14,8 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/origin/detect"
+	"srsx/proxy/origin/kind"
 	"srsx/proxy/panics"
 	"srsx/proxy/session/identify"
 	"srsx/proxy/transport/hop"
@@ -26,7 +28,7 @@ import (
 type originConn struct {
 	conn       *rtmpwire.Conn
 	stop       func() bool // detaches conn from the session's context
-	isSRS      bool
+	habits     kind.RTMPHabits
 	multitrack bool         // announced in the reply to connect
 	streamID   uint32       // 0 if the client sent no createStream
 	unanswered transactions // answered by this peer, so the origin's replies are dropped
@@ -187,7 +189,7 @@ func (u *originConn) replay(c *client, origin lb.Origin, s start) error {
 	// SRS 7.0.18 may clean up a new source between releaseStream and publish, and its players then
 	// get nothing. A crowd would hit that, so SRS gets both at once. Its stream is always 1.
 	create := u.queuePrelude(c)
-	atOnce := u.isSRS
+	atOnce := u.habits.StartsAtOnce
 	if atOnce {
 		u.queueStart(s, 1)
 	}
@@ -264,7 +266,7 @@ func (u *originConn) await(connect, create *float64) error {
 			return err
 		case !connected && answer.Transaction == *connect:
 			connected = true
-			u.isSRS = isSRS(answer)
+			u.habits = detect.RTMPHabits(answer)
 			u.multitrack = hasMultitrack(answer.Object) || hasMultitrack(answer.Info(0))
 		case create != nil && answer.Transaction == *create:
 			id, ok := streamOf(answer)

@@ -164,7 +164,7 @@ func (p *playing) switchFeed() {
 func (p *playing) lost(l *leg, err error) {
 	closed := errors.Is(err, errOriginEnded)
 	// SRS lets a player wait for the publisher. MediaMTX accepts play and then closes.
-	tooEarly := !l.isSRS && !l.forwardsStatus
+	tooEarly := !l.habits.HoldsPlayers && !l.forwardsStatus
 	if l.unpublished {
 		p.timeline.Forget()
 	}

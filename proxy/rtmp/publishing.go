@@ -54,7 +54,7 @@ func (p *publishing) fromClient(m *rtmpwire.Message) error {
 
 // warmUp returns the time from an origin's first frame until it serves players.
 func (l *leg) warmUp() time.Duration {
-	if l.isSRS {
+	if l.habits.HoldsPlayers {
 		return 0
 	}
 	return analysisTime

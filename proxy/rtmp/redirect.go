@@ -85,17 +85,11 @@ func (c *client) dialRegistered(ctx context.Context, permit *proxy.Permit, addr 
 	return conn, origin, nil
 }
 
-// isSRS reports whether SRS sent this reply to connect.
-func isSRS(reply rtmpwire.Command) bool {
-	data, _ := reply.Info(0).Get("data").(rtmpwire.ECMAArray)
-	return rtmpwire.Object{Props: data}.Text("srs_version") != ""
-}
-
 // awaitMedia forwards the origin's messages until a player's media begins, since a redirect may
 // still come. It gives up after a while: the stream may have no publisher yet.
 func (x *exchange) awaitMedia() error {
 	deadline := time.Now().Add(firstMediaTimeout)
-	if x.setup.isSRS {
+	if x.setup.habits.Redirects {
 		deadline = time.Now().Add(redirectWait)
 		defer x.watchClient()()
 	}

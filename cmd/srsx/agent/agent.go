@@ -48,7 +48,6 @@ import (
 	"srsx/proxy/http/hls"
 	"srsx/proxy/http/httpstream"
 	"srsx/proxy/origin/advice"
-	"srsx/proxy/origin/srs"
 	"srsx/proxy/origin/static"
 	"srsx/proxy/panics"
 	"srsx/proxy/rtmp"
@@ -98,7 +97,6 @@ type agent struct {
 	router    *routing.Router
 	outcomes  *outcome.Ledger
 	kinds     *origins.Kinds
-	orphans   srs.Orphans
 	adviser   *advice.Adviser
 	static    *static.Keeper
 	origins   *origins.Static
@@ -272,7 +270,7 @@ func (a *agent) openRouter(tracer trace.Tracer) {
 		Tracer: tracer, Access: a.guard, ViewerID: a.viewerID(), PublishedElsewhere: a.publishedElsewhere,
 		PublisherGrace: c.PublisherGrace, CheckInterval: time.Second, PullsViaPeers: a.pullsViaPeers(), IsEdge: a.config.Role == "edge",
 		Channels: a.channels, IsChannel: a.channels.IsChannel, Uplink: &a.uplink, Upstream: a.upstreamGate(), LinksTo: a.linksTo, Remote: a.remoteShows(),
-		EvictElsewhere: a.evictElsewhere, BeforeDial: srs.NewNamer(a.kinds, &a.uplink).BeforeDial, ConfirmAddress: a.static.Confirm,
+		EvictElsewhere: a.evictElsewhere, BeforeDial: a.kinds.BeforeDial, ConfirmAddress: a.static.Confirm,
 		DropOrphan: a.dropOrphan, ServesAlone: c.ServeAlone, PublishersAt: a.publishersAt(), IsLogSilent: a.isLogSilent,
 	})
 

@@ -16,7 +16,7 @@ func (a *agent) startEdge(ctx context.Context, protocol lb.Protocol, kind string
 	e := edge.NewEdge(edge.Config{
 		Opener: a.upstreamOpener(), Source: source, Protocol: protocol, Merge: a.config.EdgeMerge,
 		Query: a.config.UpstreamQuery, Kind: kind, Monitor: &a.board,
-		HasURLLogins: func() bool { return a.kinds.Fleet().Known.URLLogins },
+		Fleet: a.kinds.Fleet,
 	})
 	a.tasks.Go(func() error { return e.Run(ctx) })
 	return e

@@ -7,20 +7,19 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy/origin/kind"
-	"srsx/proxy/origin/srs"
 )
 
 // dropOrphan closes the connection that a dead peer has left at the origin of a new publisher. That needs two proofs:
 // the peer does not answer, and the origin gets no media. A peer that is only cut off from this one keeps its encoder.
 func (a *agent) dropOrphan(ctx context.Context, lease lb.Lease) {
-	product, isSRS := a.kinds.Of(lease.Origin).Kind.(srs.Kind) // MediaMTX replaces a publisher by itself
-	if !isSRS || !a.admin.Peers().MayBeOrphaned(ctx, lease.Placement) {
+	profile := a.kinds.Of(lease.Origin)
+	if !profile.KeepsOrphans || !a.admin.Peers().MayBeOrphaned(ctx, lease.Placement) {
 		return
 	}
 
 	var orphan kind.Stream
 	client := a.kinds.Client(lease.Origin)
-	_, err := product.Streams(ctx, client, func(s kind.Stream) {
+	_, err := profile.Kind.Streams(ctx, client, func(s kind.Stream) {
 		if stream, _ := a.vhosts.StreamOf(s.VHost, s.Path); stream == lease.Placement.Stream {
 			orphan = s
 		}
@@ -34,7 +33,7 @@ func (a *agent) dropOrphan(ctx context.Context, lease lb.Lease) {
 	}
 
 	log := a.log.With("stream", lease.Placement.Stream, "origin_name", lease.Origin.Name())
-	err = a.orphans.Drop(ctx, client, orphan)
+	err = a.kinds.Workarounds(lease.Origin).DropOrphan(ctx, client, orphan)
 	if err != nil {
 		log.InfoContext(ctx, "the origin keeps the publisher of a silent peer", "reason", err)
 		return

@@ -10,7 +10,7 @@ import (
 	"srsx/proxy/http/hls/fetch"
 	"srsx/proxy/http/hls/link"
 	"srsx/proxy/http/hls/route"
-	"srsx/proxy/origin/mediamtx"
+	"srsx/proxy/origin/detect"
 	"srsx/proxy/session/access"
 	"srsx/proxy/session/show"
 	"srsx/proxy/transport/http1"
@@ -103,7 +103,7 @@ func (r *request) ownRequest(query string) fetch.Request {
 		Fetcher: r.server.fetcher, Asker: r, Via: r.via, File: r.URL, Query: query, Hint: r.Hint, Client: r.Client.Addr(), ShowRef: r.showRef,
 	}
 
-	secret := cmp.Or(r.Params.Get(mediamtx.SessionParameter), r.ReturnID)
+	secret := cmp.Or(detect.Any().Sessions.ValueIn(r.Params), r.ReturnID)
 	if secret != "" && !link.IsEntry(r.URL.Path) {
 		own.SessionKey = fetch.Digest(path.Dir(r.URL.Path), secret)
 		own.EntryQuery = link.WithoutParams(fetch.WithoutSecret(query), link.DirectivePrefix)

@@ -184,7 +184,7 @@ func TestEveryAddressIsPossibleUntilAllOriginsHaveAnswered(t *testing.T) {
 		}
 		a.set(greeting, srsAnswer(7, 18))
 		pass(12 * time.Second)
-		if f := d.Fleet(); f.Unsettled || f.Possible.OnePartPaths || f.Possible.IsFolderFile != nil {
+		if f := d.Fleet(); f.Unsettled || f.Possible.OnePartPaths || f.Possible.FolderFiles != nil {
 			t.Errorf("fleet of SRS = %+v", f)
 		}
 	})

@@ -43,8 +43,9 @@ type Config struct {
 
 // Detector keeps the profile of each origin. It is safe for concurrent use.
 type Detector struct {
-	config Config
-	fleet  atomic.Pointer[kind.Fleet]
+	config      Config
+	workarounds map[kind.Kind]kind.Workarounds
+	fleet       atomic.Pointer[kind.Fleet]
 
 	mu      sync.Mutex
 	entries map[lb.OriginID]*entry // guarded by mu
@@ -76,6 +77,7 @@ func New(config Config) *Detector {
 			&http.Transport{DisableKeepAlives: true, DisableCompression: true, MaxResponseHeaderBytes: 16 << 10})
 	}
 	d := &Detector{config: config, entries: make(map[lb.OriginID]*entry)}
+	d.workarounds = d.newWorkarounds()
 	d.updateFleetLocked()
 	return d
 }
@@ -172,13 +174,16 @@ func (d *Detector) scan(ctx context.Context) {
 
 func (d *Detector) updateFleetLocked() {
 	fleet := kind.Fleet{Unsettled: len(d.entries) == 0}
+	dialects := make([]kind.Dialect, 0, len(d.entries))
 	for _, e := range d.entries {
-		fleet.Known = union(fleet.Known, e.profile.Dialect)
+		dialects = append(dialects, e.profile.Dialect)
 		fleet.Unsettled = fleet.Unsettled || !isSettled(e.profile)
 	}
+
+	fleet.Known = kind.Union(dialects...)
 	fleet.Possible = fleet.Known
 	if fleet.Unsettled {
-		fleet.Possible = anyDialect()
+		fleet.Possible = kind.Union(fleet.Known, *Any())
 	}
 	d.fleet.Store(&fleet)
 }
@@ -240,7 +245,7 @@ func ttlOf(o lb.Origin, p kind.Profile) time.Duration {
 		return tick
 	case len(o.Endpoints.API)+len(o.Endpoints.HTTP) == 0: // RTMP's connect shows in its log and hooks
 		return registeredTTL
-	case p.Kind == peer.Kind{}:
+	case p.Kind.Name() == peer.Kind{}.Name():
 		return peerTTL
 	case o.Static:
 		return staticTTL

@@ -14,10 +14,33 @@ import (
 	"srsx/proxy/origin/srs"
 )
 
-// Kinds returns all kinds, in the order in which they are tried. A peer also answers as SRS does, and
-// the last kind accepts every origin.
+// products lists the kinds of media servers, in the order in which they are tried.
+func products() []kind.Kind {
+	return []kind.Kind{
+		srs.Kind{},
+		mediamtx.Kind{},
+		generic.Nginx{},
+		generic.Kind{}, // accepts every origin
+	}
+}
+
+// Kinds returns all kinds. A peer comes first, because it also answers as SRS does.
 func Kinds() []kind.Kind {
-	return []kind.Kind{peer.Kind{}, srs.Kind{}, mediamtx.Kind{}, generic.Nginx{}, generic.Kind{}}
+	return append([]kind.Kind{peer.Kind{Products: Any()}}, products()...)
+}
+
+// Any returns the [kind.Union] of all products. It serves where the origin is unknown, or may be behind another
+// peer. Do not change the result.
+func Any() *kind.Dialect { return &anyProduct }
+
+var anyProduct = unionOf(products()) //nolint:gochecknoglobals // a constant that each request of HLS reads
+
+func unionOf(kinds []kind.Kind) (all kind.Dialect) {
+	for _, k := range kinds {
+		all = kind.Union(all, k.Dialect(kind.Identity{}))
+	}
+
+	return all
 }
 
 // Named returns the kind with a name, in any case. It returns nil for "" and "auto".
@@ -84,23 +107,3 @@ func (None) Of(lb.Origin) kind.Profile { return unasked(nil) }
 
 // Fleet returns a fleet with only SRS's addresses.
 func (None) Fleet() kind.Fleet { return kind.Fleet{} }
-
-// union returns a dialect with each address that one of two origins takes.
-func union(a, b kind.Dialect) kind.Dialect {
-	all := kind.Dialect{OnePartPaths: a.OnePartPaths || b.OnePartPaths, EmptyNames: a.EmptyNames || b.EmptyNames, IsFolderFile: a.IsFolderFile}
-	all.LooseQueries = a.LooseQueries || b.LooseQueries
-	all.URLLogins = a.URLLogins || b.URLLogins
-	all.NoG711 = a.NoG711 || b.NoG711
-	if all.IsFolderFile == nil {
-		all.IsFolderFile = b.IsFolderFile // only one product has folders
-	}
-	return all
-}
-
-// anyDialect returns what an unknown origin may take.
-func anyDialect() (all kind.Dialect) {
-	for _, k := range Kinds() {
-		all = union(all, k.Dialect(kind.Identity{}))
-	}
-	return all
-}

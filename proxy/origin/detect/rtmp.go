@@ -28,6 +28,23 @@ func greetRTMP(ctx context.Context, dialer *uplink.Dialer, endpoint string) (kin
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		return kind.Greeting{}, err
 	}
+
+	return greetingOf(result), nil
+}
+
+// RTMPHabits returns the habits of the origin that has sent an answer to connect. It does no I/O.
+func RTMPHabits(answer rtmpwire.Command) kind.RTMPHabits {
+	greeting := greetingOf(answer)
+	for _, k := range products() {
+		if id, ok := k.Identify(context.Background(), kind.Client{}, greeting); ok {
+			return k.Dialect(id).RTMP
+		}
+	}
+
+	return kind.RTMPHabits{}
+}
+
+func greetingOf(result rtmpwire.Command) kind.Greeting {
 	properties, _ := result.Object.(rtmpwire.Object)
 	texts := map[string]string{"fmsVer": properties.Text("fmsVer")}
 	for _, arg := range result.Args {
@@ -37,7 +54,7 @@ func greetRTMP(ctx context.Context, dialer *uplink.Dialer, endpoint string) (kin
 			texts[p.Name], _ = p.Value.(string)
 		}
 	}
-	return kind.Greeting{Connect: texts}, nil
+	return kind.Greeting{Connect: texts}
 }
 
 // connect returns the answer to the command connect (RTMP 1.0 section 7.2.1.1).

@@ -10,7 +10,7 @@ import (
 )
 
 // Kind is any RTMP server. If it has an API, that is taken for SRS's, as a fork of SRS has it.
-type Kind struct{ srs.Kind }
+type Kind struct{}
 
 // Name implements [kind.Kind].
 func (Kind) Name() string { return "generic" }
@@ -22,6 +22,16 @@ func (Kind) Identify(context.Context, kind.Client, kind.Greeting) (kind.Identity
 
 // Dialect implements [kind.Kind]. The origin itself decides about an app without a name.
 func (Kind) Dialect(kind.Identity) kind.Dialect { return kind.Dialect{EmptyNames: true} }
+
+// Streams implements [kind.Kind].
+func (Kind) Streams(ctx context.Context, c kind.Client, add func(kind.Stream)) (kind.Identity, error) {
+	return srs.Kind{}.Streams(ctx, c, add)
+}
+
+// Load implements [kind.Kind].
+func (Kind) Load(ctx context.Context, c kind.Client) (kind.Load, error) {
+	return srs.Kind{}.Load(ctx, c)
+}
 
 // Nginx is nginx with its RTMP module.
 type Nginx struct{ Kind }

@@ -2,7 +2,7 @@ package kind
 
 import "slices"
 
-// Dialect says how streams are addressed at an origin. The zero value is that of SRS 6.
+// Dialect says how streams are addressed at an origin, and what habits it has. The zero value has the addresses of SRS 6.
 type Dialect struct {
 	// OnePartPaths means that "cam" is a path of its own. Otherwise it is live/cam, or no stream.
 	OnePartPaths bool
@@ -13,23 +13,41 @@ type Dialect struct {
 	LooseQueries bool
 	// DottedNames means that cam.1 and cam.2 are two streams.
 	DottedNames bool
-	// IsFolderFile is set if each stream has a folder with its path, and all files in it are the stream's.
-	// It reports whether the origin gives a file this name.
-	IsFolderFile func(name string) bool
+	// FolderFiles is not nil if each stream has a folder with its path, and all files in it are the stream's.
+	// It has the names that the origin gives to those files.
+	FolderFiles FileNames
+	// Sessions says how the origin may tie the files of such a folder to one viewer.
+	Sessions Sessions
 	// Playlists says where the origin has a stream's playlist.
 	Playlists Layout
 	// FragmentedHLS means that HLS has fMP4 segments and a playlist for each track, or may have.
 	FragmentedHLS bool
 	// NoFLV means that the product has no HTTP-FLV.
 	NoFLV bool
-	// URLLogins means that a player's RTMP address or SRT stream id may have a user and a password.
-	URLLogins bool
+
+	// LoginParameters are the names that carry a login in a player's address or SRT stream id.
+	LoginParameters []string
+	// TokenParameters may carry a login too, but operators also use these names for their own purposes.
+	TokenParameters []string
+	// ChecksTokens means that the origin is known to read its TokenParameters.
+	ChecksTokens bool
+	// NoLogins means that the product has no passwords for viewers, and hides no playlist from a peer.
+	NoLogins bool
+	// ReportsPublishers means that the peers learn of each publisher that comes to the origin directly.
+	ReportsPublishers bool
+
+	// HTTPPages and WebRTCPages mean that the port of HLS, or that of WHIP and WHEP, also has web pages.
+	HTTPPages, WebRTCPages bool
+	// PageQueries means that those pages may get a query, because it cannot select a stream.
+	PageQueries bool
 
 	// WHIP and WHEP are path templates with {vhost}, {app} and {stream}. Empty means SRS's paths.
 	WHIP, WHEP string
 	// JSONOnly means that WebRTC needs SRS's JSON API, so the peer translates WHIP and WHEP.
 	JSONOnly bool
 
+	// RTMP is also known without a profile, from the answer to connect.
+	RTMP RTMPHabits
 	// Multitrack means that an RTMP publisher may send several tracks of one type.
 	Multitrack bool
 	// NoG711 means that the origin drops G.711 from an RTMP publisher, or cuts that publisher.
@@ -44,6 +62,8 @@ type Dialect struct {
 	// LocksStreams means that a publisher which comes just after the one before it has left makes the
 	// stream busy for good.
 	LocksStreams bool
+	// KeepsOrphans means that a publisher whose host has died keeps the next one out.
+	KeepsOrphans bool
 	// AnswersEarly means that an RTMP publisher gets NetStream.Publish.Start before its password is checked.
 	AnswersEarly bool
 	// TSHost, if not empty, is the Host at which the origin may serve the default vhost as HTTP-TS.
@@ -51,6 +71,35 @@ type Dialect struct {
 	// SettingFor names the setting that the origin needs for a format, or returns "". It may be nil.
 	SettingFor func(Format) string
 }
+
+// RTMPHabits says how an origin treats an RTMP connection. The zero value is safe with every origin.
+type RTMPHabits struct {
+	// StartsAtOnce means that publish or play must not wait for the answer to createStream, which is always 1.
+	StartsAtOnce bool
+	// HoldsPlayers means that a player may come before the publisher, and is served from the first frame on.
+	HoldsPlayers bool
+	// Redirects means that a redirect may follow after the origin has accepted a player.
+	Redirects bool
+	// GuessesH264 means that the first picture decides whether the origin expects lengths or start codes.
+	GuessesH264 bool
+}
+
+// FileNames is a set of names. Each element must be comparable, as a *regexp.Regexp is.
+type FileNames []interface{ MatchString(name string) bool }
+
+// Has reports whether the set has a name, which is without its folder.
+func (f FileNames) Has(name string) bool {
+	for _, pattern := range f {
+		if pattern.MatchString(name) {
+			return true
+		}
+	}
+
+	return false
+}
+
+// EntryPlaylist is the playlist in a stream's folder at which a viewer starts.
+const EntryPlaylist = "index.m3u8"
 
 // Layout is the place of a stream's HLS playlist.
 type Layout int
@@ -73,7 +122,7 @@ const (
 	WebRTC Format = "WebRTC"
 )
 
-// Fleet says which addresses the origins take together. Only the fields about names count, and NoG711.
+// Fleet says which addresses the origins take together. Its dialects are a [Union].
 type Fleet struct {
 	// Known has the addresses of the origins that have answered. It decides what a request is called.
 	Known Dialect
@@ -89,6 +138,7 @@ const (
 	FeatureEmptyNames   = "empty-names"
 	FeatureFolders      = "folders"
 	FeatureURLLogins    = "url-logins"
+	FeatureURLTokens    = "url-tokens"
 	FeatureLooseQueries = "loose-queries"
 	FeatureUnsettled    = "unsettled"
 )
@@ -99,8 +149,9 @@ func (f Fleet) Features() []string {
 	for feature, has := range map[string]bool{
 		FeatureOnePartPaths: f.Known.OnePartPaths,
 		FeatureEmptyNames:   f.Known.EmptyNames,
-		FeatureFolders:      f.Known.IsFolderFile != nil,
-		FeatureURLLogins:    f.Known.URLLogins,
+		FeatureFolders:      f.Known.FolderFiles != nil,
+		FeatureURLLogins:    f.Known.LoginParameters != nil || f.Known.TokenParameters != nil,
+		FeatureURLTokens:    f.Known.ChecksTokens,
 		FeatureLooseQueries: f.Known.LooseQueries,
 		FeatureUnsettled:    f.Unsettled,
 	} {

@@ -1,6 +1,6 @@
 // Package kind defines what differs between media servers. Each product implements [Kind] in a
-// package next to this one, and package detect finds the kind of each origin. No other code names a
-// product or compares versions: it reads a [Dialect].
+// package next to this one, and package detect finds the kind of each origin. No other code asks which
+// product or version an origin is: it reads a [Dialect]. test/arch/products_test.go has the rule and its exceptions.
 package kind
 
 import (
@@ -21,13 +21,15 @@ var (
 	ErrTooLarge = errors.New("its list of streams is too large")
 )
 
-// Kind is one product. Its methods are safe for concurrent use.
+// Kind is one product. It must be comparable. Its methods are safe for concurrent use.
 type Kind interface {
 	// Name is the value of "kind:" in the configuration.
 	Name() string
-	// Identify returns false unless the greeting comes from this product. It may ask the origin more.
+	// Identify returns false unless the greeting comes from this product. It may ask the origin more,
+	// at the endpoints that the client has. There may be none.
 	Identify(ctx context.Context, c Client, g Greeting) (Identity, bool)
-	// Dialect says how to address streams at an origin. Its version may be unknown.
+	// Dialect says how to address streams at an origin. For the zero identity, it must have the
+	// folders and paths of all versions: the access rules use those until an origin has answered.
 	Dialect(id Identity) Dialect
 	// Streams calls add for each stream that the origin can play now. The identity has what the list
 	// itself tells. After an error, the streams do not count.
@@ -57,6 +59,8 @@ type Identity struct {
 	Features []string
 	// HLSVariant is MediaMTX's setting hlsVariant; empty: unknown.
 	HLSVariant string
+	// AuthMethod is its setting authMethod; empty: unknown.
+	AuthMethod string
 }
 
 // Profile is what a peer knows about an origin.

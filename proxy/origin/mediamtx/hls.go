@@ -1,52 +1,39 @@
 package mediamtx
 
 import (
-	"bytes"
-	"net/url"
 	"regexp"
+	"strings"
+
+	"srsx/proxy/origin/kind"
 )
 
-// Since 1.18, HLS has sessions. A request for [EntryPlaylist] is redirected to itself with [CookieCheck].
-// That second request is authenticated, and for a client without cookies each URI in the answer has the
-// secret of a new session. All other files need only the secret, and are 401 without it. A session ends
-// after 30 s without a request, and with its stream.
-const (
-	EntryPlaylist    = "index.m3u8"
-	CookieCheck      = "cookieCheck=1"
-	SessionParameter = "session"
-)
+// SessionParameter has the secret of a session.
+const SessionParameter = "session"
 
-const secretPattern = SessionParameter + `=([[:xdigit:]]{8}(?:-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12})`
+const secretPattern = SessionParameter + `=[[:xdigit:]]{8}(?:-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}`
 
 var (
-	sessionLink  = regexp.MustCompile(`stream\.m3u8\?(?:[^"\s]*&)?` + secretPattern)
-	sessionParam = regexp.MustCompile(`[?&]` + secretPattern + `&?`)
+	secretInEntry = regexp.MustCompile(`stream\.m3u8\?(?:[^"\s]*&)?(` + secretPattern + `)`)
+	secretInURI   = regexp.MustCompile(`[?&]` + secretPattern + `&?`)
 )
 
-// IsCookieCheck reports whether the Location of a redirect begins a session.
-func IsCookieCheck(location string) bool {
-	u, err := url.Parse(location)
-	return err == nil && u.Query().Get("cookieCheck") == "1"
+// sessions describes those of 1.18 and later. The request after the cookie check is authenticated, and only a client
+// without cookies gets the secret in its URIs. A session ends after 30 s without a request, and with its stream.
+func sessions() kind.Sessions {
+	return kind.Sessions{{Parameter: SessionParameter, Check: "cookieCheck=1", InEntry: secretInEntry, InURI: secretInURI}}
 }
 
-// SessionOf returns the secret in the text of [EntryPlaylist], or "".
-func SessionOf(playlist []byte) string {
-	match := sessionLink.FindSubmatch(playlist)
-	if match == nil {
-		return ""
+// folderFile matches index.m3u8, video1_stream.m3u8 and 3f9c1d7e5b2a_video1_seg7.mp4. MediaMTX also
+// takes .mp for .mp4.
+var folderFile = regexp.MustCompile(`^(index|(\w+_)?stream)\.m3u8$|^(gap|(\w+_)?(init|seg\d+|part\d+))\.(ts|mp4?)$`)
+
+type folderFiles struct{}
+
+// MatchString reports whether MediaMTX gives a file of a stream this name.
+func (folderFiles) MatchString(name string) bool {
+	stem, isPlaylist := strings.CutSuffix(name, ".m3u8")
+	if isPlaylist && stem != "index" && !strings.HasSuffix(stem, "stream") {
+		return false // most requests, at a fraction of the cost
 	}
-	return string(match[1])
-}
-
-// HasSession reports whether a query has the secret of a session.
-func HasSession(query string) bool { return sessionParam.MatchString("?" + query) }
-
-// WithoutSession removes the secret from each URI of a playlist.
-func WithoutSession(playlist []byte) []byte {
-	return sessionParam.ReplaceAllFunc(playlist, func(param []byte) []byte {
-		if bytes.HasSuffix(param, []byte("&")) {
-			return param[:1]
-		}
-		return nil
-	})
+	return folderFile.MatchString(name)
 }

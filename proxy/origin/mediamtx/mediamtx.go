@@ -5,8 +5,6 @@ package mediamtx
 import (
 	"context"
 	"net"
-	"regexp"
-	"strings"
 
 	"srsx/lb"
 	"srsx/proxy/origin/kind"
@@ -28,18 +26,18 @@ type Kind struct{}
 // Name implements [kind.Kind].
 func (Kind) Name() string { return "mediamtx" }
 
-// Identify implements [kind.Kind]. Only the Control API tells the version and the variant of HLS.
+// Identify implements [kind.Kind]. Only the Control API tells the version and the settings.
 func (Kind) Identify(ctx context.Context, c kind.Client, g kind.Greeting) (kind.Identity, bool) {
 	if g.Header.Get("Server") != "mediamtx" && g.Connect["fmsVer"] != fmsVersion {
 		return kind.Identity{}, false
 	}
 	var info struct{ Version string }
-	var settings struct{ HLSVariant string }
+	var settings struct{ HLSVariant, AuthMethod string }
 	if endpoint := controlEndpoint(c.Origin.Endpoints); endpoint != "" {
 		_ = c.JSON(ctx, endpoint, "/v3/info", &info) // that API is off by default
 		_ = c.JSON(ctx, endpoint, "/v3/config/global/get", &settings)
 	}
-	return kind.Identity{Version: kind.ParseVersion(info.Version), HLSVariant: settings.HLSVariant}, true
+	return kind.Identity{Version: kind.ParseVersion(info.Version), HLSVariant: settings.HLSVariant, AuthMethod: settings.AuthMethod}, true
 }
 
 // controlEndpoint returns where the Control API should be, or "". An origin with other ports than the
@@ -66,23 +64,14 @@ func controlEndpoint(e lb.Endpoints) string {
 // Dialect implements [kind.Kind].
 func (Kind) Dialect(id kind.Identity) kind.Dialect {
 	return kind.Dialect{
-		OnePartPaths: true, DottedNames: true, IsFolderFile: IsFolderFile, URLLogins: true, AnswersEarly: true, Playlists: kind.InFolder, NoFLV: true,
+		OnePartPaths: true, DottedNames: true, AnswersEarly: true, NoFLV: true,
+		Playlists: kind.InFolder, FolderFiles: kind.FileNames{folderFiles{}}, Sessions: sessions(),
+		LoginParameters: []string{"user", "pass", "u", "s", "jwt"},
+		TokenParameters: []string{"token"}, ChecksTokens: id.AuthMethod == "jwt",
+		HTTPPages: true, WebRTCPages: true, PageQueries: true,
 		WHIP: "/{app}/{stream}/whip", WHEP: "/{app}/{stream}/whep",
 		Multitrack: true, DropsPlaylists: true, FragmentedHLS: id.HLSVariant != "mpegts",
 	}
-}
-
-// folderFile matches index.m3u8, video1_stream.m3u8 and 3f9c1d7e5b2a_video1_seg7.mp4. MediaMTX also
-// takes .mp for .mp4.
-var folderFile = regexp.MustCompile(`^(index|(\w+_)?stream)\.m3u8$|^(gap|(\w+_)?(init|seg\d+|part\d+))\.(ts|mp4?)$`)
-
-// IsFolderFile reports whether MediaMTX gives a file of a stream this name.
-func IsFolderFile(name string) bool {
-	stem, isPlaylist := strings.CutSuffix(name, ".m3u8")
-	if isPlaylist && stem != "index" && !strings.HasSuffix(stem, "stream") {
-		return false // most requests, at a fraction of the cost
-	}
-	return folderFile.MatchString(name)
 }
 
 // Load implements [kind.Kind]. MediaMTX tells nothing about its process.

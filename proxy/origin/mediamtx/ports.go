@@ -8,20 +8,14 @@ import (
 	"srsx/proxy/origin/kind"
 )
 
-// MoQ is the name of the [SidePort] that is on by default from 1.19 on.
+// MoQ is the name of the [kind.SidePort] that is on by default from 1.19 on.
 const MoQ = "Media over QUIC"
 
-// SidePort is a service of MediaMTX that gives out media, and that no peer stands in front of.
-type SidePort struct {
-	Name      string
-	Addresses []string
-}
-
-// SidePorts returns those that are on. setting returns the value of a key in force, with "true" for a switch that
+// SidePorts returns the side ports that are on. setting returns the value of a key in force, with "true" for a switch that
 // is on, and "" for a key that the version lacks.
-func SidePorts(setting func(key string) string) (ports []SidePort) {
+func SidePorts(setting func(key string) string) (ports []kind.SidePort) {
 	add := func(name, switchKey string, addressKeys ...string) {
-		port := SidePort{Name: name}
+		port := kind.SidePort{Name: name}
 		for _, key := range addressKeys {
 			if address := setting(key); address != "" && !slices.Contains(port.Addresses, address) {
 				port.Addresses = append(port.Addresses, address)
@@ -53,8 +47,11 @@ func SidePorts(setting func(key string) string) (ports []SidePort) {
 	return ports
 }
 
-// AskSidePorts returns the [SidePorts] of a running origin, or none if its Control API does not tell.
-func AskSidePorts(ctx context.Context, c kind.Client) []SidePort {
+// SettingsFile implements [kind.WithSidePorts].
+func (Kind) SettingsFile() string { return "mediamtx.yml" }
+
+// SidePorts implements [kind.WithSidePorts]. It needs the Control API.
+func (Kind) SidePorts(ctx context.Context, c kind.Client) []kind.SidePort {
 	var settings map[string]any
 	if endpoint := controlEndpoint(c.Origin.Endpoints); endpoint != "" {
 		_ = c.JSON(ctx, endpoint, "/v3/config/global/get", &settings) // that API is off by default

@@ -7,11 +7,13 @@ import (
 	"slices"
 
 	"srsx/proxy/origin/kind"
-	"srsx/proxy/origin/mediamtx"
 )
 
 // Kind implements [kind.Kind].
-type Kind struct{}
+type Kind struct {
+	// Products is the union of all products. A peer tells which habits its origins have, but not whose they are.
+	Products *kind.Dialect
+}
 
 // Name implements [kind.Kind].
 func (Kind) Name() string { return "srsx" }
@@ -34,17 +36,23 @@ func (Kind) Identify(_ context.Context, _ kind.Client, g kind.Greeting) (kind.Id
 }
 
 // Dialect implements [kind.Kind]. A peer takes SRS's addresses, and those of its own origins.
-func (Kind) Dialect(id kind.Identity) kind.Dialect {
+func (k Kind) Dialect(id kind.Identity) kind.Dialect {
 	d := kind.Dialect{
 		Playlists:    kind.Either,
 		OnePartPaths: slices.Contains(id.Features, kind.FeatureOnePartPaths),
 		EmptyNames:   slices.Contains(id.Features, kind.FeatureEmptyNames),
 		LooseQueries: slices.Contains(id.Features, kind.FeatureLooseQueries),
-		URLLogins:    slices.Contains(id.Features, kind.FeatureURLLogins),
+		ChecksTokens: slices.Contains(id.Features, kind.FeatureURLTokens),
 	}
+
 	if slices.Contains(id.Features, kind.FeatureFolders) {
-		d.IsFolderFile = mediamtx.IsFolderFile
+		d.FolderFiles = k.Products.FolderFiles
 	}
+	if slices.Contains(id.Features, kind.FeatureURLLogins) {
+		d.LoginParameters = k.Products.LoginParameters
+		d.TokenParameters = k.Products.TokenParameters
+	}
+
 	return d
 }
 

@@ -36,12 +36,12 @@ var (
 // plainPath matches the names that every SRS reads as it lists them.
 var plainPath = regexp.MustCompile(`^[\w/-]+$`)
 
-// Orphans closes such publishers. The zero value is ready, and safe for concurrent use.
-type Orphans struct{ disposals Disposals }
+// orphans closes such publishers. The zero value is ready, and safe for concurrent use.
+type orphans struct{ disposals Disposals }
 
-// Drop closes the publisher of a stream from [Kind.Streams], if it sees that no media comes. Otherwise it returns an
+// DropOrphan closes the publisher of a stream from [Kind.Streams], if it sees that no media comes. Otherwise it returns an
 // error. It takes about two seconds, after which SRS accepts the next publisher.
-func (o *Orphans) Drop(ctx context.Context, c kind.Client, s kind.Stream) error {
+func (o *orphans) DropOrphan(ctx context.Context, c kind.Client, s kind.Stream) error {
 	api := c.Origin.Endpoints.API[0]
 	publisher := "/api/v1/clients/" + url.PathEscape(s.Publisher) // one connection, so never a later publisher
 

@@ -74,7 +74,12 @@ func runOf(ctx context.Context, c kind.Client) (service, pid string) {
 
 // Dialect implements [kind.Kind].
 func (Kind) Dialect(id kind.Identity) kind.Dialect {
-	d := kind.Dialect{TSHost: tsVHost, SettingFor: settingFor, NoG711: true, NeedsCleanStart: true}
+	d := kind.Dialect{
+		TSHost: tsVHost, SettingFor: settingFor, NoG711: true, NeedsCleanStart: true,
+		NoLogins: true, ReportsPublishers: true, HTTPPages: true, KeepsOrphans: true,
+		RTMP: kind.RTMPHabits{StartsAtOnce: true, HoldsPlayers: true, Redirects: true, GuessesH264: true},
+	}
+
 	v := id.Version
 	d.LocksStreams = !v.IsKnown() || v.Has(kind.Version{6, 0, 0})
 	if !v.IsKnown() {

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"srsx/proxy"
+	"srsx/proxy/origin/detect"
 	"srsx/proxy/session/show"
 )
 
@@ -34,5 +35,9 @@ func ownQuery(query string) string {
 }
 
 func isAddedByPlaylist(pair string) bool {
-	return slices.ContainsFunc([]string{"srsx", "hls_ctx=", "_HLS_", "cookieCheck="}, func(prefix string) bool { return strings.HasPrefix(pair, prefix) })
+	if detect.Any().Sessions.IsCheck(pair) {
+		return true
+	}
+
+	return slices.ContainsFunc([]string{"srsx", "hls_ctx=", "_HLS_"}, func(prefix string) bool { return strings.HasPrefix(pair, prefix) })
 }

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"srsx/lb"
-	"srsx/proxy/origin/srs"
 	"srsx/proxy/session/identify"
 )
 
@@ -19,8 +18,12 @@ const maxExpires = 100_000_000_000
 // signatureOf returns the HMAC-SHA256 of a text such as "play:1767225600:/live/cam", in hexadecimal.
 // Operators' programs compute it too: do not change it.
 func signatureOf(secret, purpose string, expires int64, s lb.Stream) string {
+	if s.VHost == lb.DefaultVHost {
+		s.VHost = ""
+	}
+
 	mac := hmac.New(sha256.New, []byte(secret))
-	_, _ = fmt.Fprintf(mac, "%s:%d:%s", purpose, expires, srs.StreamURL(s)) // never fails
+	_, _ = fmt.Fprintf(mac, "%s:%d:%s/%s/%s", purpose, expires, s.VHost, s.App, s.Name) // never fails
 	return hex.EncodeToString(mac.Sum(nil))
 }
 

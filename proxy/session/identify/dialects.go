@@ -102,11 +102,11 @@ func (v VHosts) addAppAsPath(t *Target, app string) {
 // my_stream.m3u8 while the folder's stream is not published, and the viewer is redirected.
 func (v VHosts) readFolder(t *Target) {
 	fleet := v.fleet()
-	if fleet.Possible.IsFolderFile == nil {
+	if fleet.Possible.FolderFiles == nil {
 		return
 	}
 	named, isPublished := v.profileOf(t.Stream)
-	if named.Known && named.IsFolderFile == nil {
+	if named.Known && named.FolderFiles == nil {
 		return
 	}
 	file := t.Written.Name + t.Ext
@@ -114,13 +114,13 @@ func (v VHosts) readFolder(t *Target) {
 	app = cmp.Or(strings.TrimSuffix(app, "/"), defaultApp)
 	owner := lb.Stream{VHost: t.Written.VHost, App: app, Name: TrimMediaExt(name)}
 	profile, hasOwner := v.profileOf(owner)
-	hasFolder := profile.IsFolderFile != nil && !isPublished
-	isOwnFile := fleet.Known.IsFolderFile != nil && fleet.Known.IsFolderFile(file)
+	hasFolder := profile.FolderFiles != nil && !isPublished
+	isOwnFile := fleet.Known.FolderFiles.Has(file)
 	isOtherAddress := isPublished && !hasOwner && t.Ext == ".m3u8" && t.Written.Name != "index"
 	if hasFolder || (isOwnFile && !isOtherAddress) {
 		t.Folder = owner
 	}
-	if hasFolder || fleet.Possible.IsFolderFile(file) {
+	if hasFolder || fleet.Possible.FolderFiles.Has(file) {
 		t.addForms(app, name)
 	}
 }

@@ -63,8 +63,8 @@ func (b Book) servedBy(origins []lb.Origin, r Request) []Address {
 
 // isFileName reports whether an origin may take /live/NAME.m3u8 for a file in the folder of the path "live".
 func (b Book) isFileName(o lb.Origin, name string) bool {
-	if isFolderFile := b.ProfileOf(o).IsFolderFile; isFolderFile != nil {
-		return isFolderFile(name + ".m3u8")
+	if files := b.ProfileOf(o).FolderFiles; files != nil {
+		return files.Has(name + ".m3u8")
 	}
 	return name == "index" && !b.isSRS(o)
 }

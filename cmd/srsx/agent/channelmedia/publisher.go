@@ -8,17 +8,15 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/channel"
 	"srsx/proxy/media/codec"
-	"srsx/proxy/origin/srs"
 	"srsx/proxy/rtmp"
 )
 
 // channelPublisher publishes channels as encoders of this peer. It keeps them from coming back too
 // soon to an origin that would lock their stream.
 type channelPublisher struct {
-	config    rtmp.Config
-	query     string // for an origin that wants a password or token; may be empty
-	kinds     *origins.Kinds
-	disposals srs.Disposals
+	config rtmp.Config
+	query  string // for an origin that wants a password or token; may be empty
+	kinds  *origins.Kinds
 }
 
 func (p *channelPublisher) publish(ctx context.Context, stream lb.Stream) (channel.Sink, error) {
@@ -55,7 +53,7 @@ func (s *channelSink) Open(ctx context.Context, r proxy.Request) (proxy.Session,
 	origin := session.Origin()
 	if s.owner.kinds.Await(ctx, origin).LocksStreams {
 		client := s.owner.kinds.Client(origin)
-		srs.AwaitDisposal(ctx, client, r.Stream)
+		s.owner.kinds.Workarounds(origin).BeforePublish(ctx, client, r.Stream)
 	}
 
 	return session, nil
@@ -76,7 +74,7 @@ func (s *channelSink) Close() error {
 	err := s.Publisher.Close()
 	origin := s.session.Origin()
 	if s.owner.kinds.Of(origin).LocksStreams {
-		awaitTurn := s.owner.disposals.Add(origin.ID)
+		awaitTurn := s.owner.kinds.Workarounds(origin).AfterPublish(origin.ID)
 		if !s.unpublished { // a successor follows
 			awaitTurn(s.ctx)
 		}

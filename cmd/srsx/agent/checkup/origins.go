@@ -11,7 +11,7 @@ import (
 	"srsx/proxy/admin"
 	"srsx/proxy/admin/doctor"
 	"srsx/proxy/inet/hostnet"
-	"srsx/proxy/origin/mediamtx"
+	"srsx/proxy/origin/kind"
 )
 
 // originFindings says what origins can no longer do behind a peer. A peer cannot read their settings, so it cannot
@@ -31,7 +31,7 @@ func (c *Checker) originFindings() (findings []doctor.Finding) {
 
 	withRTSP := 0
 	for _, o := range origins {
-		if _, isMediaMTX := c.Kinds.Of(o.Origin).Kind.(mediamtx.Kind); isMediaMTX {
+		if _, hasSidePorts := c.Kinds.Of(o.Origin).Kind.(kind.WithSidePorts); hasSidePorts {
 			withRTSP++
 		}
 	}

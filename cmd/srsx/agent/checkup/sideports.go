@@ -10,10 +10,10 @@ import (
 
 	"srsx/cmd/srsx/agent/listeners"
 	"srsx/proxy/admin/doctor"
-	"srsx/proxy/origin/mediamtx"
+	"srsx/proxy/origin/kind"
 )
 
-// sidePortFindings names the ports of origins that lead past this peer's guards. Only MediaMTX's API shows them.
+// sidePortFindings names the ports of origins that lead past this peer's guards.
 // The level is unknown, because a firewall may close them.
 func (c *Checker) sidePortFindings(ctx context.Context) (findings []doctor.Finding) {
 	isGuarded := c.Guard.HasRules(true) || c.Guard.HasRules(false) || c.Hooks.Decides(true) || c.Hooks.Decides(false)
@@ -26,11 +26,13 @@ func (c *Checker) sidePortFindings(ctx context.Context) (findings []doctor.Findi
 
 	origins := c.Backend.Balancer.Origins()
 	ports := make([]string, len(origins))
+	files := make([]string, len(origins))
 
 	var asking sync.WaitGroup
 	for i, o := range origins {
-		if _, isMediaMTX := c.Kinds.Of(o.Origin).Kind.(mediamtx.Kind); isMediaMTX {
-			asking.Go(func() { ports[i] = nameReachable(mediamtx.AskSidePorts(ctx, c.Kinds.Client(o.Origin))) })
+		if product, ok := c.Kinds.Of(o.Origin).Kind.(kind.WithSidePorts); ok {
+			files[i] = product.SettingsFile()
+			asking.Go(func() { ports[i] = nameReachable(product.SidePorts(ctx, c.Kinds.Client(o.Origin))) })
 		}
 	}
 	asking.Wait()
@@ -40,7 +42,7 @@ func (c *Checker) sidePortFindings(ctx context.Context) (findings []doctor.Findi
 			findings = append(findings, doctor.Finding{
 				Check: "ports past the peer", Level: doctor.Unknown,
 				What: fmt.Sprintf("%s also serves %s; the peer's keys, rules and hooks do not apply there", o.Name(), ports[i]),
-				Do:   "turn those off in mediamtx.yml, or close their ports in the firewall",
+				Do:   "turn those off in " + files[i] + ", or close their ports in the firewall",
 			})
 		}
 	}
@@ -49,7 +51,7 @@ func (c *Checker) sidePortFindings(ctx context.Context) (findings []doctor.Findi
 }
 
 // nameReachable leaves out the ports that listen only on loopback.
-func nameReachable(ports []mediamtx.SidePort) string {
+func nameReachable(ports []kind.SidePort) string {
 	var names []string
 	for _, port := range ports {
 		if addresses := slices.DeleteFunc(port.Addresses, listeners.IsLoopback); len(addresses) > 0 {

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"srsx/proxy/http/hls/link"
-	"srsx/proxy/origin/mediamtx"
+	"srsx/proxy/origin/detect"
 	"srsx/proxy/transport/hop"
 )
 
@@ -45,7 +45,7 @@ func hash(text string) uint64 {
 
 // playback returns the id that the player, an edge or the origin has given to this playback, or "".
 func (r *Viewer) playback() string {
-	id := cmp.Or(r.Field("X-Playback-Session-Id"), r.ReturnID, r.Params.Get(mediamtx.SessionParameter))
+	id := cmp.Or(r.Field("X-Playback-Session-Id"), r.ReturnID, detect.Any().Sessions.ValueIn(r.Params))
 	// SRS makes another context for each rendition, and one viewer may play two at once.
 	if id == "" && r.Params.Has(link.ContextParam) && link.IsOwnFile(r.Stream, r.URL.Path) {
 		return r.Params.Get(link.ContextParam)

@@ -8,7 +8,6 @@ import (
 	"srsx/lb"
 	"srsx/proxy/http/hls/link"
 	"srsx/proxy/origin/kind"
-	"srsx/proxy/origin/srs"
 	"srsx/proxy/transport/http1"
 )
 
@@ -24,8 +23,8 @@ const (
 // with parameters for the origin, which may be a token in place of the password.
 func (f *Fetcher) AsksForLogin(from *http1.Request, stream lb.Stream) bool {
 	_, origin, isPlaced := f.Streams.Finder.Lookup(stream)
-	_, isSRS := f.Streams.ProfileOf(origin).Kind.(srs.Kind) // it has no passwords, and would call its hooks
-	if !isPlaced || isSRS || link.WithoutParams(from.URL.RawQuery, "key=", "expires=", "sign=", "vhost=") != "" {
+	hasNoLogins := f.Streams.ProfileOf(origin).NoLogins // a request would only call its hooks
+	if !isPlaced || hasNoLogins || link.WithoutParams(from.URL.RawQuery, "key=", "expires=", "sign=", "vhost=") != "" {
 		return false
 	}
 

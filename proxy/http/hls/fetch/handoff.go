@@ -10,8 +10,8 @@ import (
 	"srsx/proxy/http/hls/link"
 	"srsx/proxy/http/hls/route"
 	"srsx/proxy/http/hls/store"
+	"srsx/proxy/origin/detect"
 	"srsx/proxy/origin/fingerprint"
-	"srsx/proxy/origin/mediamtx"
 	"srsx/proxy/panics"
 )
 
@@ -75,7 +75,7 @@ func (f *Fetcher) followRendition(via *admit.Session, of *admit.Source, at finge
 
 // runHandoff starts a handoff that lists the old origin's segments at once, except the newest withheld.
 func (f *Fetcher) runHandoff(h *handoff, from lb.Origin, withheld int) {
-	if mediamtx.HasSession(h.URL.RawQuery) {
+	if detect.Any().Sessions.HasSecret(h.URL.RawQuery) {
 		return // the next origin does not know it, and the old one's segments are private
 	}
 

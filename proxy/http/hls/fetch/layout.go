@@ -10,9 +10,8 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy/http/hls/link"
+	"srsx/proxy/origin/detect"
 	"srsx/proxy/origin/kind"
-	"srsx/proxy/origin/mediamtx"
-	"srsx/proxy/origin/srs"
 	"srsx/proxy/transport/http1"
 )
 
@@ -65,7 +64,7 @@ func (f *Fetcher) hasOtherAddress(ctx context.Context, stream lb.Stream, o lb.Or
 	}
 
 	// To MediaMTX, /live/stream.m3u8 is a file of the path "live", which this viewer must not get.
-	isWrong := status >= http.StatusBadRequest || mediamtx.IsFolderFile(path.Base(out.URL.Path))
+	isWrong := status >= http.StatusBadRequest || detect.Any().FolderFiles.Has(path.Base(out.URL.Path))
 	if !isWrong || link.IsEntry(out.URL.Path) || !link.IsAddressOf(stream, out.URL, link.NamedPlaylist) {
 		return false
 	}
@@ -78,8 +77,7 @@ func (f *Fetcher) hasOtherAddress(ctx context.Context, stream lb.Stream, o lb.Or
 	// A second request for every unknown name would double the load of a flood. SRS reports its publishers,
 	// but a stream may have come to another origin unseen.
 	placement, _, _ := f.Streams.Finder.Lookup(stream)
-	_, isSRS := profile.Kind.(srs.Kind)
-	mayExist := placement.Publishing || !isSRS
+	mayExist := placement.Publishing || !profile.ReportsPublishers
 	return isMissing && profile.Known && mayExist && f.probeOtherAddress(ctx, o, out)
 }
 

@@ -25,7 +25,6 @@ import (
 	"srsx/proxy/media/m3u8"
 	"srsx/proxy/media/mpd"
 	"srsx/proxy/origin/kind"
-	"srsx/proxy/origin/srs"
 	"srsx/proxy/session/show"
 	"srsx/proxy/transport/http1"
 )
@@ -174,9 +173,9 @@ func (s *period) note(ctx context.Context) string {
 	ofHLS, ofDASH, _ := strings.Cut(s.fetcher.Streams.Shows.EndBefore(s.ID, s.origin.ID), ";")
 	note := map[string]string{link.NamedPlaylist: ofHLS, link.NamedManifest: ofDASH}[ext]
 
-	// A guard at another kind of origin may answer 404 to this peer, and then does so now too.
-	_, isSRS := s.fetcher.Streams.ProfileOf(s.origin).Kind.(srs.Kind)
-	if note == noPlaylist && !isSRS && cmp.Or(s.look(ctx, ext), noPlaylist) == noPlaylist {
+	// A guard at the origin may answer 404 to this peer, and then does so now too.
+	mayHide := !s.fetcher.Streams.ProfileOf(s.origin).NoLogins
+	if note == noPlaylist && mayHide && cmp.Or(s.look(ctx, ext), noPlaylist) == noPlaylist {
 		return ""
 	}
 

@@ -7,7 +7,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy/http/hls/link"
-	"srsx/proxy/origin/mediamtx"
+	"srsx/proxy/origin/detect"
 	"srsx/proxy/transport/http1"
 )
 
@@ -21,11 +21,7 @@ import (
 //
 // Upstream may be a peer in front of several kinds of origins, so the responses tell that there are
 // sessions, and not the origin's kind.
-const (
-	maxOriginSessions = 1 << 16
-
-	secretParam = mediamtx.SessionParameter + "="
-)
+const maxOriginSessions = 1 << 16
 
 // sendInSession sends r.out, and repeats it in a new session if the origin refuses the old one. The caller must close
 // the response.
@@ -36,9 +32,9 @@ func (r *Request) sendInSession(ctx context.Context, query string) (*http1.Respo
 	}
 
 	isEntry := link.IsEntry(r.File.Path)
-	if isEntry && isCookieCheck(response) {
+	if check := cookieCheckOf(response); isEntry && check != "" {
 		response.Close()
-		r.prepare(link.JoinQuery(query, mediamtx.CookieCheck))
+		r.prepare(link.JoinQuery(query, check))
 
 		return r.locate(ctx)
 	}
@@ -68,8 +64,13 @@ func (r *Request) sendInSession(ctx context.Context, query string) (*http1.Respo
 	return r.locate(ctx)
 }
 
-func isCookieCheck(response *http1.Response) bool {
-	return IsRedirect(response.Status) && mediamtx.IsCookieCheck(response.Header.Get("Location"))
+// cookieCheckOf returns the parameter of a redirect that begins a session, or "".
+func cookieCheckOf(response *http1.Response) string {
+	if !IsRedirect(response.Status) {
+		return ""
+	}
+
+	return detect.Any().Sessions.CheckIn(response.Header.Get("Location"))
 }
 
 // isRefused reports whether a response may mean that the session is missing or has ended.
@@ -77,12 +78,12 @@ func (r *Request) isRefused(response *http1.Response) bool {
 	if response.Status != http.StatusUnauthorized {
 		return false
 	}
-	return response.Header.Get(ChallengeField) == "" && mediamtx.IsFolderFile(path.Base(r.File.Path))
+	return response.Header.Get(ChallengeField) == "" && detect.Any().FolderFiles.Has(path.Base(r.File.Path))
 }
 
 // HasSession reports whether the peer has opened a session for the file. That of a substitute is sealed in its links.
 func (r *Request) HasSession() bool {
-	return r.Fetcher.secrets.Contains(r.SessionKey) || mediamtx.HasSession(r.Hint.Query)
+	return r.Fetcher.secrets.Contains(r.SessionKey) || detect.Any().Sessions.HasSecret(r.Hint.Query)
 }
 
 func (r *Request) withSecret(query string) string {
@@ -95,15 +96,21 @@ func (r *Request) withSecret(query string) string {
 		return query
 	}
 
-	return link.JoinQuery(WithoutSecret(query), secretParam+secret)
+	return link.JoinQuery(WithoutSecret(query), secret)
 }
 
 // WithoutSecret removes the secret of a session from a query.
-func WithoutSecret(query string) string { return link.WithoutParams(query, secretParam) }
+func WithoutSecret(query string) string {
+	for _, s := range detect.Any().Sessions {
+		query = link.WithoutParams(query, s.Parameter+"=")
+	}
+
+	return query
+}
 
 // keepSecret stores the secret in a playlist that has opened a session.
 func (r *Request) keepSecret(entry []byte) {
-	if secret := mediamtx.SessionOf(entry); secret != "" {
+	if secret := detect.Any().Sessions.SecretOf(entry); secret != "" {
 		r.Fetcher.secrets.Add(r.SessionKey, secret)
 	}
 }
@@ -116,5 +123,5 @@ func (r *Request) takeSecret(playlist []byte) []byte {
 	if !r.HasSession() {
 		return playlist
 	}
-	return mediamtx.WithoutSession(playlist)
+	return detect.Any().Sessions.WithoutSecrets(playlist)
 }

@@ -16,7 +16,6 @@ import (
 	"srsx/proxy/http/hls/store"
 	"srsx/proxy/media/m3u8"
 	"srsx/proxy/origin/kind"
-	"srsx/proxy/origin/mediamtx"
 	"srsx/proxy/panics"
 	"srsx/proxy/transport/http1"
 )
@@ -100,12 +99,12 @@ func (r *reader) statusOf(ctx context.Context, file url.URL) (int, error) {
 // open returns any response, after it has passed MediaMTX's check for cookies. The caller must close it.
 func (r *reader) open(ctx context.Context, file url.URL, timeout time.Duration) (*http1.Response, error) {
 	response, err := r.Get(ctx, r.fetcher.Client, file, timeout, "")
-	if err != nil || !isCookieCheck(response) {
+	if err != nil || cookieCheckOf(response) == "" {
 		return response, err
 	}
 
+	file.RawQuery = link.JoinQuery(file.RawQuery, cookieCheckOf(response))
 	response.Close()
-	file.RawQuery = link.JoinQuery(file.RawQuery, mediamtx.CookieCheck)
 
 	return r.Get(ctx, r.fetcher.Client, file, timeout, "")
 }

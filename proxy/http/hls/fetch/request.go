@@ -19,8 +19,8 @@ import (
 	"srsx/proxy/http/hls/link"
 	"srsx/proxy/http/hls/route"
 	"srsx/proxy/media/mpd"
+	"srsx/proxy/origin/detect"
 	"srsx/proxy/origin/fingerprint"
-	"srsx/proxy/origin/mediamtx"
 	"srsx/proxy/session/identify"
 	"srsx/proxy/session/show"
 	"srsx/proxy/transport/http1"
@@ -134,7 +134,7 @@ func (r *Request) isStarting() bool {
 
 // isTrackSegment reports whether a file is fMP4 from MediaMTX, which has a playlist for each track.
 func isTrackSegment(file string) bool {
-	return path.Ext(file) == ".mp4" && mediamtx.IsFolderFile(path.Base(file))
+	return path.Ext(file) == ".mp4" && detect.Any().FolderFiles.Has(path.Base(file))
 }
 
 // awaitNextPlaylist delays the refusal of a lost segment until a session's new origin has a playlist, for

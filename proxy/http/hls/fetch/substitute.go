@@ -18,8 +18,8 @@ import (
 	"srsx/proxy/http/hls/route"
 	"srsx/proxy/http/hls/store"
 	"srsx/proxy/media/m3u8"
+	"srsx/proxy/origin/detect"
 	"srsx/proxy/origin/kind"
-	"srsx/proxy/origin/mediamtx"
 	"srsx/proxy/transport/http1"
 )
 
@@ -113,7 +113,7 @@ func (p *Poll) hasBecomeMaster(response *http1.Response) (bool, error) {
 		return false, nil
 	}
 	if response.Status != http.StatusOK || response.Length <= 0 || response.Length > maxMaster {
-		return isCookieCheck(response), nil
+		return cookieCheckOf(response) != "", nil
 	}
 
 	text, err := peekPlaylist(response)
@@ -150,7 +150,7 @@ func suffixOf(stream lb.Stream, file *url.URL) string {
 	}
 
 	name := path.Base(file.Path)
-	if mediamtx.IsFolderFile(name) && link.IsAddressOf(stream, file, "/"+name) {
+	if detect.Any().FolderFiles.Has(name) && link.IsAddressOf(stream, file, "/"+name) {
 		return "/" + name
 	}
 	return ""
@@ -181,8 +181,8 @@ func (r *reader) reopenSubstitute(ctx context.Context, timeout time.Duration) *h
 // The timeout is for each request. The caller must close the response.
 func (r *reader) openSubstitute(ctx context.Context, last []byte, timeout time.Duration) (*http1.Response, error) {
 	query := link.WithoutParams(r.URL.RawQuery, link.ContextParam+"=", link.DirectivePrefix)
-	if mediamtx.HasSession(query) {
-		query = link.WithoutParams(query, secretParam)
+	if detect.Any().Sessions.HasSecret(query) {
+		query = WithoutSecret(query)
 	}
 
 	for _, suffix := range r.entries() {

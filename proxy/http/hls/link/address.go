@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"srsx/lb"
-	"srsx/proxy/origin/mediamtx"
+	"srsx/proxy/origin/kind"
 	"srsx/proxy/session/identify"
 )
 
@@ -16,7 +16,7 @@ import (
 const (
 	NamedPlaylist  = ".m3u8"
 	NamedManifest  = ".mpd"
-	FolderPlaylist = "/" + mediamtx.EntryPlaylist
+	FolderPlaylist = "/" + kind.EntryPlaylist
 
 	// OtherAddressField marks a response whose playlist is at the other address. An edge gets it from
 	// upstream, and writes the Location with each viewer's own query.
@@ -48,7 +48,7 @@ func IsAddressOf(stream lb.Stream, file *url.URL, suffix string) bool {
 }
 
 // IsEntry reports whether a file is named like the playlist that opens a session at MediaMTX.
-func IsEntry(file string) bool { return path.Base(file) == mediamtx.EntryPlaylist }
+func IsEntry(file string) bool { return path.Base(file) == kind.EntryPlaylist }
 
 // EntryOf returns the playlist that opens a session for a file.
-func EntryOf(file *url.URL) *url.URL { return file.JoinPath("..", mediamtx.EntryPlaylist) }
+func EntryOf(file *url.URL) *url.URL { return file.JoinPath("..", kind.EntryPlaylist) }

@@ -12,7 +12,7 @@ import (
 	"srsx/proxy/http/hls/admit"
 	"srsx/proxy/http/hls/route"
 	"srsx/proxy/media/m3u8"
-	"srsx/proxy/origin/mediamtx"
+	"srsx/proxy/origin/detect"
 	"srsx/proxy/transport/hop"
 	"srsx/proxy/transport/http1"
 )
@@ -91,7 +91,7 @@ func (q *queue) addSegment(segment *m3u8.Segment) *File {
 func (q *queue) add(uri string, sequence int) *File {
 	s := q.store
 	key, address := s.resolve(q.reader.Tracked, route.FingerprintOf(q.reader.Origin), q.reader.Run, uri)
-	if address == nil || mediamtx.HasSession(address.RawQuery) { // the files of a session are private
+	if address == nil || detect.Any().Sessions.HasSecret(address.RawQuery) { // the files of a session are private
 		return nil
 	}
 

@@ -20,8 +20,6 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/inet"
 	"srsx/proxy/origin/kind"
-	"srsx/proxy/origin/mediamtx"
-	"srsx/proxy/origin/srs"
 	"srsx/proxy/ratelimit"
 	"srsx/proxy/session/identify"
 	"srsx/proxy/session/owner"
@@ -206,15 +204,13 @@ func (s *Server) relay(w http.ResponseWriter, permit *proxy.Permit, r Request, o
 
 // requestTo returns false if the origin has no pages for the port of the request.
 func (s *Server) requestTo(origin lb.Origin, r Request) (*http.Request, bool) {
-	product := s.config.Profiles.Await(r.Context(), origin).Kind
-	_, isSRS := product.(srs.Kind)
-	_, isMediaMTX := product.(mediamtx.Kind)
+	profile := s.config.Profiles.Await(r.Context(), origin)
 
 	var endpoints []string
 	switch {
-	case r.Port == lb.HTTP && (isSRS || isMediaMTX):
+	case r.Port == lb.HTTP && profile.HTTPPages:
 		endpoints = origin.Endpoints.HTTP
-	case isMediaMTX && len(origin.Endpoints.RTC) > 0: // without WebRTC, its first API endpoint is the Control API
+	case r.Port != lb.HTTP && profile.WebRTCPages && len(origin.Endpoints.RTC) > 0: // without WebRTC, its first API endpoint is the Control API
 		endpoints = origin.Endpoints.API
 	}
 	if len(endpoints) == 0 {
@@ -222,7 +218,7 @@ func (s *Server) requestTo(origin lb.Origin, r Request) (*http.Request, bool) {
 	}
 
 	target := url.URL{Path: r.URL.Path}
-	if isMediaMTX { // at SRS, a query can select a stream
+	if profile.PageQueries {
 		target.RawQuery = s.config.WithoutSecrets(r.URL.RawQuery)
 	}
 
