@@ -339,6 +339,7 @@ func (a *agent) serve(ctx context.Context) error {
 
 	a.goCounted(&running, func() error { return a.static.Run(exclusive) })
 	a.goCounted(&running, func() error { a.site.Locator.Run(exclusive); return nil })
+	a.goCounted(&running, func() error { a.recordMoves(exclusive); return nil })
 	a.goCounted(&running, func() error { a.runChannels(exclusive); return nil })
 	a.goCounted(&running, func() error { a.admin.Discover(exclusive); return nil })
 	if a.acme != nil { // after the servers, which answer its challenges

@@ -7,8 +7,10 @@ import (
 
 	"srsx/cmd/srsx/backend"
 	"srsx/lb"
+	"srsx/lb/jobs"
 	"srsx/proxy/edge"
 	"srsx/proxy/http/hls"
+	"srsx/proxy/http/hls/continuity"
 	"srsx/proxy/http/httpstream"
 	"srsx/proxy/inet/hostnet"
 	"srsx/proxy/rtmp"
@@ -83,6 +85,12 @@ func (a *agent) originAt(addr string) (lb.Origin, bool) {
 	return lb.Origin{}, false
 }
 
+// recordMoves keeps the records for HLS until ctx ends. Any member may lead, also one without an HTTP port.
+func (a *agent) recordMoves(ctx context.Context) {
+	recorder := continuity.Recorder{Store: a.store, Placements: a.balancer, Leads: a.peers.Leads}
+	jobs.Run(ctx, recorder.Jobs()...)
+}
+
 func (a *agent) startHTTP(ctx context.Context, engine *relay.Engine, flvEdge *edge.Edge, api *publicAPI) (err error) {
 	c := a.config
 	if len(c.HTTP) == 0 {
@@ -143,6 +151,7 @@ func (a *agent) startHTTP(ctx context.Context, engine *relay.Engine, flvEdge *ed
 	}
 	if c.Role != "edge" { // an edge uses its upstream's HLS sequence numbers
 		cfg.Group = a.peers
+		cfg.Records = a.store
 	}
 	cfg.Edges = map[string]*edge.Edge{".flv": flvEdge, ".ts": a.startEdge(ctx, lb.HTTP, "ts", httpstream.NewSource(cfg))}
 	a.http = httpstream.NewServer(cfg) //nolint:contextcheck // the server runs until it is closed

@@ -13,7 +13,7 @@ import (
 // AAC, and otherwise "". The profile is one that all players accept. They read the true one from the media.
 func (s *Server) OnlyCodec(from *http1.Request, playlist []byte) string {
 	segments := m3u8.Parse(string(playlist)).Segments
-	if len(segments) == 0 || !s.streams.IsEdge {
+	if len(segments) == 0 || !s.streams.HasCache {
 		return ""
 	}
 

@@ -1,6 +1,7 @@
 package hls
 
 import (
+	"cmp"
 	"errors"
 	"net/http"
 	"path"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	"srsx/proxy/http/hls/admit"
+	"srsx/proxy/http/hls/fetch"
 	"srsx/proxy/http/hls/link"
 	"srsx/proxy/http/hls/store"
 	"srsx/proxy/media/m3u8"
@@ -18,8 +20,12 @@ import (
 	"srsx/proxy/transport/http1"
 )
 
-// serveFromCache serves a viewer of an edge.
+// serveFromCache sends a response that all viewers share, or returns errNotShared.
 func (r *request) serveFromCache(w *http1.Writer) error {
+	if !r.server.streams.HasCache {
+		return errNotShared
+	}
+
 	r.resource = newResource(r)
 
 	if r.Permit() == nil { // a refused viewer causes no fetch, and does not learn what exists
@@ -170,26 +176,22 @@ func (r *request) mustBypass(found lookup) bool {
 	}
 }
 
-// bypassCache relays a segment for this viewer alone.
+// bypassCache returns errNotShared for a viewer that is admitted.
 func (r *request) bypassCache(w *http1.Writer) error {
-	err := r.admitToPull(w)
-	if err == nil {
-		err = r.enterOrigin(w)
-	}
-	if err != nil {
-		return err
-	}
+	return cmp.Or(r.admitToPull(w), errNotShared)
+}
 
+func (r *request) requestPastCache() fetch.Request {
 	own := r.resource.request(r.via)
 	own.Asker = r
 	if r.IsRecording {
 		own.Query = link.JoinQuery(r.server.config.UpstreamQuery, r.resource.viewerQuery)
 	}
 
-	return r.relaySegment(w, &own, nil)
+	return own
 }
 
-// noteBypass counts and marks upstream's response to bypassCache.
+// noteBypass counts and marks upstream's response to requestPastCache.
 func (r *request) noteBypass(response *http1.Response) {
 	r.server.gate.NoteStatus(r.via, response.Status)
 	r.server.metrics.bypasses.Inc()

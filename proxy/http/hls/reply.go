@@ -148,7 +148,7 @@ func (r *request) sendPlaylist(w *http1.Writer, a *reply) error {
 		return err
 	}
 
-	if !a.input.IsEdge && len(a.sections) == 1 { // there are several only just after a move
+	if !a.input.HidesQuery && len(a.sections) == 1 { // there are several only after a move
 		if signed := r.server.signed.Sign(&a.input, a.sections[0]); signed != nil {
 			return r.sendSigned(w, signed)
 		}

@@ -110,7 +110,7 @@ func (r *request) upstreamVHost() string {
 func (r *resource) input() link.Input {
 	return link.Input{
 		Path: r.file.Path, Hosts: []string{r.vhost, r.host}, Stream: r.stream, Key: r.server.streams.HintKey(),
-		IsGuarded: r.server.streams.Guarded() && r.server.gate.Guards(r.stream, r.file), IsEdge: true, Run: r.hint.Run, Query: r.query,
+		IsGuarded: r.server.streams.Guarded() && r.server.gate.Guards(r.stream, r.file), HidesQuery: true, Run: r.hint.Run, Query: r.query,
 	}
 }
 

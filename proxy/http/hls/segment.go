@@ -29,7 +29,7 @@ func (r *request) relayOrKeptSegment(w *http1.Writer) error {
 	err := r.enterOrigin(w)
 
 	var kept *store.File
-	if r.IsLinked() {
+	if r.IsLinked() && r.resource == nil { // the cache has looked already
 		kept = r.server.store.Find(r.Hint, r.Host, r.URL.Path, r.URL.RawQuery)
 	}
 

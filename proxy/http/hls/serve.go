@@ -2,6 +2,7 @@ package hls
 
 import (
 	"cmp"
+	"errors"
 	"net/url"
 	"path"
 
@@ -26,13 +27,13 @@ type request struct {
 	show    show.Show     // of the response
 
 	via      *admit.Session // leads to the origin, if this viewer's own request goes there
-	resource *resource      // nil at a proxy
+	resource *resource      // nil without a cache
 }
 
 func (s *Server) newRequest(viewer admit.Viewer) *request {
 	r := &request{Viewer: viewer, server: s, source: viewer.Stream}
 
-	isListedByPeer := s.streams.IsEdge && link.HasHint(r.Hint.Query) // which finds the rendition itself
+	isListedByPeer := link.HasHint(r.Hint.Query) // which finds the rendition itself
 	if r.Hinted && !isListedByPeer {
 		r.source = s.gate.SourceOf(r.Stream, r.URL)
 	}
@@ -48,14 +49,9 @@ func (s *Server) newRequest(viewer admit.Viewer) *request {
 func (r *request) Serve(w *http1.Writer) {
 	defer r.leave()
 
-	var err error
-	switch {
-	case r.server.streams.IsEdge:
-		err = r.serveFromCache(w)
-	case r.IsPlaylist:
-		err = r.relayPlaylist(w)
-	default:
-		err = r.relayOrKeptSegment(w)
+	err := r.serveFromCache(w)
+	if errors.Is(err, errNotShared) {
+		err = r.relay(w)
 	}
 
 	isAdmitted := r.isAdmitted(err)
@@ -64,6 +60,18 @@ func (r *request) Serve(w *http1.Writer) {
 	if err != nil && isAdmitted { // else an edge would take the refusal for an outage in the show that it knows
 		r.NameShow(w, r.show)
 	}
+}
+
+// errNotShared passes a request on from the cache. Nothing has been sent yet.
+var errNotShared = errors.New("the viewer needs a request of its own")
+
+// relay asks the origin for this viewer alone.
+func (r *request) relay(w *http1.Writer) error {
+	if r.IsPlaylist {
+		return r.relayPlaylist(w)
+	}
+
+	return r.relayOrKeptSegment(w)
 }
 
 // isAdmitted reports whether a viewer whose request has failed with an error may play the stream.
@@ -76,7 +84,7 @@ func (r *request) enterOrigin(w *http1.Writer) (err error) {
 		return err
 	}
 
-	if r.source == r.Stream && !r.server.streams.IsEdge {
+	if r.source == r.Stream && r.resource == nil {
 		r.via = r.Session
 		return nil
 	}
@@ -97,8 +105,12 @@ func (r *request) leave() {
 	r.Leave()
 }
 
-// ownRequest returns the request that a proxy sends in the viewer's name.
+// ownRequest returns the request in the viewer's name. Past a cache, its query is the one that the link hides.
 func (r *request) ownRequest(query string) fetch.Request {
+	if r.resource != nil {
+		return r.requestPastCache()
+	}
+
 	own := fetch.Request{
 		Fetcher: r.server.fetcher, Asker: r, Via: r.via, File: r.URL, Query: query, Hint: r.Hint, Client: r.Client.Addr(), ShowRef: r.showRef,
 	}

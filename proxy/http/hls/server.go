@@ -7,8 +7,8 @@
 //  3. fetch gets the file from an origin. If its stream has moved, continuity renumbers a playlist.
 //  4. link puts hints into a playlist, once for each version of it.
 //
-// A proxy does step 3 for each viewer (playlist.go, segment.go). An edge does it once for all (edge.go), and keeps
-// the result in package store. That also holds the listed segments, which so outlive their origin.
+// In step 3, a cache fetches once for all viewers (edge.go). What it cannot share is relayed for each viewer (playlist.go,
+// segment.go), and so is everything at a proxy, which has no cache. Package store has the cache. It also holds the listed segments, which so outlive their origin.
 // An edge without rules and hooks does step 2 after the lookup, so that a missing file costs no session.
 //
 // Origins use the same names for the next show. So links, stored files and last playlists name their show, and admit
@@ -45,7 +45,7 @@ type Config struct {
 	Fetch   fetch.Config
 	// Group has the other peers that fetch from origins; see [continuity.Config].
 	Group    *group.Group
-	Records lb.Store // optional
+	Records  lb.Store      // optional
 	HoldTime time.Duration // least life of a session after its last request; default 30 s
 
 	Cache         store.Space           // of size 0: each request goes to the origin
@@ -82,7 +82,7 @@ func NewServer(config Config) *Server {
 	}
 
 	s := &Server{config: config, streams: config.Streams, gate: config.Gate, locks: lru.New[fetch.Key, *resource](maxLocked)}
-	s.streams.IsEdge = config.Cache.Size > 0
+	s.streams.HasCache = config.Cache.Size > 0
 	s.store = store.New(store.Config{Streams: s.streams, Client: config.Fetch.Client, Hold: config.HoldTime, Space: config.Cache})
 	s.metrics = newMetrics(config.Metrics, s.store.Cache)
 
@@ -120,7 +120,7 @@ func (s *Server) HasViewers() bool { return s.gate.HasViewers() }
 
 // Pulls lists the streams that fill the cache.
 func (s *Server) Pulls() []edge.PullInfo {
-	if !s.streams.IsEdge {
+	if !s.streams.HasCache {
 		return nil
 	}
 

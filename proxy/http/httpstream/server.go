@@ -93,7 +93,7 @@ type Config struct {
 	IsStarting    func(lb.Stream) bool
 	Visit         func(lb.Stream, lb.Origin) channelview.Visit
 	Group         *group.Group
-	Records lb.Store
+	Records       lb.Store
 	HoldTime      time.Duration
 	Cache         int64
 	CacheDir      string

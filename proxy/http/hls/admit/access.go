@@ -125,7 +125,7 @@ func (r *Viewer) checkVHosts() error {
 // names the link's vhost to upstream, and so does a path that starts with it.
 func (r *Viewer) mayMeanDefault(other lb.Stream) bool {
 	isInPath := strings.HasPrefix(r.URL.Path, "/"+r.Stream.VHost+"/")
-	namesVHost := r.gate.Streams.IsEdge || isInPath
+	namesVHost := r.gate.Streams.HasCache || isInPath
 	return !namesVHost && r.gate.Streams.IsPublished(other)
 }
 

@@ -17,7 +17,7 @@ import (
 
 // watch makes a session follow its stream between requests too, so that it holds up no drain.
 func (g *Gate) watch(open *Session) {
-	if open.Key.IsPull || !g.Streams.IsEdge { // the viewers of an edge have no origin
+	if open.Key.IsPull || !g.Streams.HasCache { // the viewers of an edge have no origin
 		open.follower = follow.Lease(onPrimary{open.Session, g, open}, failover.Config{}, func(err error) { g.End(open, err) })
 	}
 }

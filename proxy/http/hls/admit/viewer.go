@@ -130,7 +130,7 @@ func (r *Viewer) hasGrant(grant Grant) bool {
 
 // open opens a viewer's session.
 func (r *Viewer) open(ctx context.Context, play proxy.Request, slot *proxy.Slot) (proxy.Session, error) {
-	play.Shared = r.gate.Streams.IsEdge
+	play.Shared = r.gate.Streams.HasCache
 	play.Movable = !play.Shared
 	play.Primary = true
 	play.Slot = slot

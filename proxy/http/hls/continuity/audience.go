@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"srsx/proxy/http/hls/link"
-	"srsx/proxy/origin/mediamtx"
+	"srsx/proxy/origin/detect"
 )
 
 // Requests with the same credentials share their last playlist. But an origin may also make a token from
@@ -22,7 +22,7 @@ func (p *playlist) noteTokens(r Request, fresh *view) {
 
 	for param := range strings.SplitSeq(query, "&") {
 		name, _, _ := strings.Cut(param, "=")
-		isManagedByPeers := name == link.ContextParam || name == mediamtx.SessionParameter || strings.HasPrefix(name, link.HintParam)
+		isManagedByPeers := name == link.ContextParam || detect.Any().Sessions.IsParameter(name) || strings.HasPrefix(name, link.HintParam)
 		if !isManagedByPeers && !strings.Contains(r.Query, param) {
 			p.isPersonal.Store(true)
 		}

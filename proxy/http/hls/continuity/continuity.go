@@ -53,8 +53,8 @@ type Store interface {
 // Request is a viewer's request for a playlist.
 type Request struct {
 	Stream   lb.Stream
-	Master lb.Stream // whose master playlist has led here, or else Stream
-	Playlist string // its name, the same at all peers
+	Master   lb.Stream // whose master playlist has led here, or else Stream
+	Playlist string    // its name, the same at all peers
 	// Audience is the same for requests that may get each other's playlist: an origin writes
 	// tokens into it. Other peers see it, so it holds no secret.
 	Audience    string
@@ -63,9 +63,9 @@ type Request struct {
 	Path, Query string    // as requested, without the hls_ctx
 	Sent        time.Time // when the origin was asked, or a little earlier
 	// Client and UserAgent tell the viewers of an audience apart; see audience.go. A pull has neither.
-	Client    netip.Addr
-	UserAgent string
-	Show      show.ID
+	Client     netip.Addr
+	UserAgent  string
+	Show       show.ID
 	HasEncoder bool // Stream has its own, and so moves alone; false if an origin makes it
 
 	// Only Missing and Expects read these.
@@ -88,7 +88,7 @@ type Tracker struct {
 
 type playlist struct {
 	asking     sync.Mutex  // held while other peers are asked, so that one request asks for all
-	deciding sync.Mutex // held while new numbers are proposed
+	deciding   sync.Mutex  // held while new numbers are proposed
 	isPersonal atomic.Bool // see audience.go
 
 	mu sync.Mutex // guards the rest
@@ -104,19 +104,19 @@ type playlist struct {
 	parsed      weak.Pointer[view] // the last version, with only its window and its text
 	used        time.Time          // guarded by Tracker.mu: the last request
 
-	stream lb.Stream
-	recorded recorded
-	written time.Time // when completeRecord last wrote
+	stream        lb.Stream
+	recorded      recorded
+	written       time.Time // when completeRecord last wrote
 	olderPeerSeen time.Time // when a peer without records last had viewers
 
 	// See unseen.go.
-	watched time.Time // until then, viewers of living peers have reloaded it without a break
-	missed time.Time // since then, no origin has continued it
-	isEarly bool // the last response had only old segments
-	firstLook int // where the first of those has ended; 0: there was none
+	watched   time.Time // until then, viewers of living peers have reloaded it without a break
+	missed    time.Time // since then, no origin has continued it
+	isEarly   bool      // the last response had only old segments
+	firstLook int       // where the first of those has ended; 0: there was none
 
 	// See earlier.go.
-	lostRuns int // the origins of the runs before this one have lost their files
+	lostRuns                           int // the origins of the runs before this one have lost their files
 	checked, silentSince, recallFailed time.Time
 }
 
@@ -124,7 +124,7 @@ type playlist struct {
 type view struct {
 	*window
 
-	server lb.OriginID // that has sent it, if this peer has asked
+	server         lb.OriginID      // that has sent it, if this peer has asked
 	text           string           // as the origin wrote it, but for the hls_ctx; empty: it came from another peer
 	seen, advanced time.Time        // when it last arrived, and last had a new segment
 	failed         bool             // an origin has failed since
@@ -297,21 +297,12 @@ func (t *Tracker) follow(p *playlist, r *Request, before, fresh *view) *view {
 	return fresh
 }
 
-
 func (v *view) stored() *window {
 	if v == nil {
 		return nil
 	}
 	return v.window
 }
-
-
-
-
-
-
-
-
 
 // Status is the state of a viewer's playlist at one origin.
 type Status struct {

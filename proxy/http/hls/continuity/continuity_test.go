@@ -48,6 +48,7 @@ type peer struct {
 	t       rapid.TB
 	request continuity.Request
 	dead    fingerprint.Full
+	left    map[lb.OriginID]string // the playlists of origins that the stream has left
 }
 
 // cluster returns peers that ask each other.
@@ -74,7 +75,16 @@ func (p *peer) get(origin fingerprint.Full, text string) string {
 	if text == "" {
 		return joined(p.Missing(context.Background(), p.request, origin))
 	}
-	return cmp.Or(joined(p.Continue(context.Background(), p.request, lb.OriginID(origin[:1]), origin, []byte(text))), text)
+
+	read := func(server lb.OriginID) (fingerprint.Full, string) {
+		return fingerprint.Full{server[0]}, p.left[server]
+	}
+	sections, isEarly := p.Continue(context.Background(), p.request, continuity.Response{Server: lb.OriginID(origin[:1]), Origin: origin, Text: []byte(text)}, read)
+	if isEarly {
+		return ""
+	}
+
+	return cmp.Or(joined(sections), text)
 }
 
 func joined(sections []link.Section) string {
@@ -148,7 +158,7 @@ func TestPlaylistGoesOn(t *testing.T) {
 	for name, steps := range map[string]func(*peer){
 		"a later visit at another origin": func(p *peer) {
 			time.Sleep(40 * time.Second)
-			p.require(b, playlist("b", 0, 1), "10 | b0")
+			p.require(b, playlist("b", 0, 1), "35 | b0") // a dead peer may have served 20 more
 		},
 		"there and back": func(p *peer) {
 			p.require(b, "", "7 a7 a8 a9")

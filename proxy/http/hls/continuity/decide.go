@@ -3,6 +3,8 @@ package continuity
 import (
 	"context"
 	"time"
+
+	"srsx/proxy/origin/fingerprint"
 )
 
 // maxSilence is how long a hung origin can keep all requests of a playlist waiting.

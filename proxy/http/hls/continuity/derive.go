@@ -132,7 +132,7 @@ func (n *numbering) firstAvailable(before, w *window, placeOf func(segment) plac
 		}
 
 		at := placeOf(s)
-		if at == lost && i > 0 { // the last may have been on its way
+		if at == lost && i > 0 && earlier[i-1].Run == s.Run { // the last may have been on its way
 			at = min(placeOf(earlier[i-1]), inStore)
 		}
 

@@ -44,7 +44,12 @@ func (t *Tracker) readOld(server lb.OriginID, read Reader) *view {
 // the origins write the same links for both. p.mu is held.
 func (p *playlist) earlierView(r *Request, listed *window) *view {
 	own := p.viewOf(*r)
-	if common := p.views[everyone]; common != nil && (own == nil || own.next() < common.next()) && listed.continues(common.window) {
+	common := p.views[everyone]
+	if common == nil || !listed.continues(common.window) {
+		return own
+	}
+
+	if own == nil || (own.next() < common.next() && !common.renames(own.next()-1, own.last().name())) {
 		return common
 	}
 
@@ -68,12 +73,7 @@ func (w *window) isForEveryone() bool {
 func (t *Tracker) recall(p *playlist, r *Request, fresh *view, read Reader) *view {
 	p.mu.Lock()
 	n := p.numbering
-	isNeeded := n.Run > p.lostRuns && fresh.first()+n.Offset <= n.Start && !p.hasChanged(r, fresh) && time.Since(p.recallFailed) > checkInterval
-	if own := p.viewOf(*r); isNeeded && (own == nil || own.next() < n.Start || !t.isRecent(own)) {
-		isNeeded = p.earlierView(r, n.apply(fresh.window)) == own
-	} else {
-		isNeeded = false
-	}
+	isNeeded := t.lacksEarlierRuns(p, r, fresh)
 	p.mu.Unlock()
 
 	if !isNeeded {
@@ -99,6 +99,18 @@ func (t *Tracker) recall(p *playlist, r *Request, fresh *view, read Reader) *vie
 	p.recallFailed = time.Now()
 
 	return nil
+}
+
+// lacksEarlierRuns reports whether they belong before a response, and no last playlist has them. p.mu is held.
+func (t *Tracker) lacksEarlierRuns(p *playlist, r *Request, fresh *view) bool {
+	hasSlidOn := fresh.first()+p.Offset > p.Start
+	if p.Run <= p.lostRuns || hasSlidOn || p.hasChanged(r, fresh) || time.Since(p.recallFailed) < checkInterval {
+		return false
+	}
+
+	isUsable := func(v *view) bool { return v != nil && v.next() >= p.Start && t.isRecent(v) }
+
+	return !isUsable(p.viewOf(*r)) && !isUsable(p.earlierView(r, p.apply(fresh.window)))
 }
 
 // earlierRuns returns the playlist as it was before the present run, or nil. old has the playlists of the former
@@ -145,7 +157,9 @@ func (n *numbering) isIntact(index int) bool {
 	}
 
 	f := n.Former[index]
-	overwrites := func(later formerRun) bool { return later.Server == f.Server && later.Start-later.Offset < f.Next }
+	overwrites := func(later formerRun) bool {
+		return later.Server == f.Server && (n.Relayed || later.Start-later.Offset < f.Next)
+	}
 
 	return !overwrites(n.ending(nil, false)) && !slices.ContainsFunc(n.Former[:index], overwrites)
 }

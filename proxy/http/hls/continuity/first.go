@@ -1,10 +1,10 @@
 package continuity
 
 import (
-"slices"
-"time"
+	"slices"
+	"time"
 
-"srsx/lb"
+	"srsx/lb"
 )
 
 // firstOfRun returns the origin's number of the segment with which a new run starts. That is the

@@ -22,7 +22,9 @@ type lead struct {
 	Stream string `json:"stream"`
 }
 
-func (n *numbering) leads(l *lead) bool { return n.Run > 0 && n.FirstDiscontinuity > l.FirstDiscontinuity }
+func (n *numbering) leads(l *lead) bool {
+	return n.Run > 0 && n.FirstDiscontinuity > l.FirstDiscontinuity
+}
 
 // movesWith reports whether a playlist changes origins with the lead: it is of the same stream, or an origin makes it.
 func (l *lead) movesWith(r *Request) bool { return !r.HasEncoder || l.Stream == r.Stream.String() }

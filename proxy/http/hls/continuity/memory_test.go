@@ -28,7 +28,7 @@ func TestPaddedPlaylistsCountWithAllTheirMemory(t *testing.T) {
 			proxytest.RetainsAtMost(t, 128<<20, tracker, func() {
 				for n := range 50 {
 					audience, text := textOf(n)
-					tracker.Continue(t.Context(), continuity.Request{Playlist: "cam", Audience: audience, Sent: time.Now()}, "a", a, []byte(text))
+					tracker.Continue(t.Context(), continuity.Request{Playlist: "cam", Audience: audience, Sent: time.Now()}, continuity.Response{Server: "a", Origin: a, Text: []byte(text)}, nil)
 				}
 			})
 		})

@@ -36,7 +36,7 @@ type numbering struct {
 	Former []formerRun `json:"former,omitempty"` // newest first
 
 	// Earlier releases drop these.
-	Began    time.Time `json:"began,omitzero"` // when the run was first listed; zero for run 0
+	Began    time.Time `json:"began,omitzero"`  // when the run was first listed; zero for run 0
 	Marks    []int     `json:"marks,omitempty"` // our numbers of the segments that get a discontinuity; see ladder.go
 	Forecast forecast  `json:"forecast,omitzero"`
 }
@@ -53,9 +53,9 @@ type formerRun struct {
 	Last   string           `json:"last,omitempty"` // name of the segment before Next, if it is known
 
 	// As in [numbering].
-	Start  int `json:"start,omitempty"`
-	Offset int `json:"offset,omitempty"`
-	Marks []int `json:"marks,omitempty"`
+	Start  int   `json:"start,omitempty"`
+	Offset int   `json:"offset,omitempty"`
+	Marks  []int `json:"marks,omitempty"`
 
 	IsPlanned bool `json:"planned,omitempty"` // the origin was healthy, and the next run continues its media
 }
@@ -69,16 +69,6 @@ func (n *numbering) isAhead(other *numbering) bool {
 
 	return !isOfEarlierShow && cmp.Or(n.Run-other.Run, n.Next-other.Next) > 0
 }
-
-
-
-
-
-
-
-
-
-
 
 // isRewritten reports whether players get other numbers than the origin's.
 func (n *numbering) isRewritten() bool { return n.Run > 0 || len(n.Marks) > 0 }

@@ -1,7 +1,9 @@
 package continuity
 
 import (
+	"cmp"
 	"context"
+	"math"
 	"time"
 
 	"srsx/lb/group"
@@ -22,10 +24,10 @@ type question struct {
 type report struct {
 	Numbering  numbering     `json:"numbering"`
 	RunAge     time.Duration `json:"run_age"`
-	EdgeAge    time.Duration `json:"edge_age,omitempty"` // 0: unknown
-	WatchAge time.Duration `json:"watch_age,omitempty"` // 0: the peer has no records
-	Window     *window       `json:"window,omitempty"`   // of the audience
-	Age        time.Duration `json:"age,omitempty"`      // of Window
+	EdgeAge    time.Duration `json:"edge_age,omitempty"`  // 0: unknown
+	WatchAge   time.Duration `json:"watch_age,omitempty"` // 0: the peer has no records
+	Window     *window       `json:"window,omitempty"`    // of the audience
+	Age        time.Duration `json:"age,omitempty"`       // of Window
 	IsPersonal bool          `json:"personal,omitempty"`
 }
 

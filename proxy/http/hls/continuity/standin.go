@@ -1,12 +1,12 @@
 package continuity
 
 import (
-"cmp"
-"context"
-"time"
+	"cmp"
+	"context"
+	"time"
 
-"srsx/proxy/http/hls/link"
-"srsx/proxy/origin/fingerprint"
+	"srsx/proxy/http/hls/link"
+	"srsx/proxy/origin/fingerprint"
 )
 
 // Missing returns the last playlist in place of one that an origin does not have yet; origin is zero if none

@@ -45,7 +45,7 @@ func (t *Tracker) findUnseen(p *playlist, r *Request, fresh *view, read Reader) 
 
 // missedMoves is the part of findUnseen that needs p.mu.
 func (t *Tracker) missedMoves(p *playlist, r *Request, fresh *view) (u *unseenMoves, moves []move, isReady bool) {
-	isHandedOff := p.leftRuns > p.Run && time.Since(p.seen) < viewTTL
+	isHandedOff := p.leftRuns > p.Run && time.Since(p.seen) < 2*viewTTL
 	if fresh.isRelayed() || isHandedOff || time.Since(p.watched) < fresh.targets(3) {
 		return nil, nil, true
 	}

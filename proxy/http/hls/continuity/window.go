@@ -2,6 +2,7 @@ package continuity
 
 import (
 	"path"
+	"slices"
 	"strings"
 	"time"
 

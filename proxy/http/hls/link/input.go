@@ -38,10 +38,10 @@ type Input struct {
 	IsStrict  bool    // see [Hint.Strict]
 	Show      show.ID // of the segments
 
-	// A proxy's hint follows the origin's query. An edge's hint hides that query, which is not the viewer's own.
-	IsEdge bool
-	Run    string // at an edge; see [Hint.Run]
-	Query  string // at an edge: the one that upstream has answered
+	// HidesQuery seals the origin's query into the hint, because a cache has fetched it for another viewer.
+	HidesQuery bool
+	Run        string // at an edge; see [Hint.Run]
+	Query      string // at an edge: the one that upstream has answered
 }
 
 // Viewer is the one viewer for which a playlist is rewritten.

@@ -214,7 +214,7 @@ func (r *Rewriter) markOf(line m3u8.Line) string {
 		}
 	}
 
-	if !line.IsURI() || !r.isMedia || !r.in.IsEdge {
+	if !line.IsURI() || !r.isMedia || !r.in.HidesQuery {
 		return ""
 	}
 	if r.isRanged {

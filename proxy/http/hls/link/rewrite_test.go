@@ -164,7 +164,7 @@ func checkGrowth(t *testing.T, text string) bool {
 
 	for _, isEdge := range []bool{false, true} {
 		proxytest.AllocatesAtMost(t, int64(garbage*limit), func() {
-			out, err := NewRewriter(Input{Path: "/live/s.m3u8", IsEdge: isEdge}).appendUpTo(nil, text, 4*MaxPlaylist)
+			out, err := NewRewriter(Input{Path: "/live/s.m3u8", HidesQuery: isEdge}).appendUpTo(nil, text, 4*MaxPlaylist)
 			isAccepted = isAccepted && err == nil
 			proxytest.IsSmallMultiple(t, len(out), 1, limit)
 		})

@@ -46,7 +46,7 @@ func (r *Rewriter) originURIOf(text string) (l originURI, ok bool) {
 		return l, false // an unknown variable may name another host
 	}
 
-	if !r.in.IsEdge && HasHint(u.RawQuery) {
+	if !r.in.HidesQuery && HasHint(u.RawQuery) {
 		return l, false // upstream is a peer
 	}
 
@@ -119,7 +119,7 @@ func (r *Rewriter) resolve(text string) (uri string, isForSeries bool) {
 	hint, isForSeries := r.encode(h, l)
 	name, query, _ := strings.Cut(l.text, "?")
 	switch {
-	case r.in.IsEdge:
+	case r.in.HidesQuery:
 		query = HintParam + "=" + hint
 	case isPlaylist:
 		r.isPersonal = true
@@ -134,7 +134,7 @@ func (r *Rewriter) resolve(text string) (uri string, isForSeries bool) {
 
 // hintOf returns the content of a URI's hint, with the show of the segments.
 func (r *Rewriter) hintOf(l originURI) Hint {
-	if !r.in.IsEdge {
+	if !r.in.HidesQuery {
 		return Hint{Origin: r.section.Origin, Stream: r.in.Stream, Show: r.in.Show, Strict: r.in.IsStrict, Public: !r.in.IsGuarded}
 	}
 
@@ -157,7 +157,7 @@ func (r *Rewriter) encode(h Hint, l originURI) (hint string, isForSeries bool) {
 	if hint != "" {
 		return hint, true
 	}
-	if r.in.IsEdge {
+	if r.in.HidesQuery {
 		return r.in.Key.Seal(h, l.file, time.Now()), false
 	}
 
@@ -176,7 +176,7 @@ func (r *Rewriter) reported(text string) string {
 	if !ok {
 		return text
 	}
-	if r.in.IsEdge {
+	if r.in.HidesQuery {
 		l.text, _, _ = strings.Cut(l.text, "?")
 	}
 	return l.text

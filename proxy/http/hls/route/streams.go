@@ -23,7 +23,7 @@ type Streams struct {
 	Guarded   func() bool     // reports whether viewers need permission
 	Shows     *show.Register
 	Namesakes func(lb.Stream) []lb.Stream // the private streams whose files may be at the address of another; needed with Shows
-	IsEdge    bool                        // the peer has a cache, and knows only the streams that it has been asked for
+	HasCache  bool                        // viewers share the fetches, and the peer may know only the streams that it has been asked for
 
 	origins  fingerprint.Index
 	apps     atomic.Pointer[appList]

@@ -40,7 +40,7 @@ func (r *File) identifyUnlisted(err error) error {
 		return err
 	}
 
-	mayExist := r.IsRecording || s.IsEdge || isPlaced || link.MayBeRecording(file)
+	mayExist := r.IsRecording || s.HasCache || isPlaced || link.MayBeRecording(file)
 	if !mayExist {
 		return ErrNoSegment
 	}
