@@ -91,7 +91,7 @@ func (n *numbering) join(before, listed *window, placeOf func(segment) place) *w
 	}
 	if before.last().Run != n.Run {
 		w.Length = len(before.Segments)
-		if before.hasStart() && cmp.Or(before.Length, unlimited) == unlimited {
+		if len(n.Former) > 0 && n.Former[0].IsPlanned && before.hasStart() && cmp.Or(before.Length, unlimited) == unlimited {
 			w.Length = unlimited
 		}
 	}
