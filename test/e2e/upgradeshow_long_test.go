@@ -3,11 +3,16 @@
 package e2e
 
 import (
+	"fmt"
+	"maps"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 
 	"srsx/proxy/admin"
+	"srsx/proxy/media/m3u8"
+	"srsx/test/kit/waittest"
 )
 
 func TestUpgradeKeepsTheGuestsOfAPrivateShow(t *testing.T) {
@@ -43,4 +48,56 @@ func TestUpgradeKeepsTheGuestsOfAPrivateShow(t *testing.T) {
 	}
 
 	requireUncut(t, []*encoder{cam.encoder})
+}
+
+// A load balancer sends each request to another peer. The stream moves at each stage of the upgrade.
+func TestUpgradeKeepsTheNumbersOfAMovedPlaylist(t *testing.T) {
+	t.Parallel()
+	heavy(t)
+
+	f := startOldFleet(t, "6ce90a8d", "raft")
+	register(t, f.fleet, "o0", "o1", "o2", "o3", "o4")
+	awaitPublishing(t, []*encoder{startEncoder(t, live(f.peers[0].RTMP), "cam")})
+
+	master := "http://" + f.peers[0].HTTP + "/live/cam.m3u8"
+	awaitOK(t, master)
+	playlist := lastOf(t, master)
+
+	meanings := make(map[int]string) // by sequence number
+	allList := func(run int) bool {
+		isListed := true
+		for _, p := range f.peers {
+			segments := m3u8.Parse(string(get(t, strings.Replace(playlist, f.peers[0].HTTP, p.HTTP, 1)))).Segments
+			for _, s := range segments {
+				meaning := fmt.Sprint(s.URI, " after discontinuity ", s.Discontinuity)
+				if was, isKnown := meanings[s.Sequence]; isKnown && was != meaning {
+					t.Fatalf("segment %d was %s, and is %s at %s", s.Sequence, was, meaning, p.Node)
+				}
+				meanings[s.Sequence] = meaning
+			}
+
+			isListed = isListed && segments[0].Discontinuity == run
+		}
+
+		return isListed
+	}
+
+	allList(0)
+	first := f.peers[0].Placements(t)["__defaultVhost__/live/cam"].Origin
+	others := slices.DeleteFunc([]string{"o0", "o1", "o2", "o3", "o4"}, func(id string) bool { return id == first })
+
+	for i, next := range others {
+		must(t, f.peers[0], "placement", "move", "live/cam", "-to", next)
+		waittest.Eventually(t, "all peers list only "+next, func() bool { return allList(i + 1) })
+
+		if i < len(f.installed) {
+			f.installed[i].upgrade(t)
+			f.awaitMembers(t, 3)
+			allList(i + 1)
+		}
+	}
+
+	if numbers := slices.Sorted(maps.Keys(meanings)); numbers[len(numbers)-1]-numbers[0] > 2*len(numbers) {
+		t.Errorf("the numbers jump: %v", numbers)
+	}
 }
