@@ -9,7 +9,7 @@ import (
 )
 
 // manualRows names the rows that performance.md shows: one for each thing that sizes a fleet, and the worst ones.
-// The README and scale.md still draw on all rows.
+// The README repeats some of them, and scale.md draws on all rows.
 func manualRows() []string {
 	return []string{
 		"30 encoders of 2 Mbit/s, % of a core",

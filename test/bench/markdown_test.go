@@ -129,8 +129,8 @@ func (r *report) quotedRows() (loads []string, rows map[string][]comparison) {
 
 const realProgramsLoad = "RTMP and HTTP-FLV at a proxy, between ffmpeg and SRS"
 
-// headlines returns the README's rows: four usual loads, and the worst of the others. Each has the median
-// ratio of all its rounds.
+// headlines returns the README's rows: four usual loads, and the worst of the others. Each is the row of
+// performance.md with the highest ratio for that load.
 func (r *report) headlines() (lines [][]string) {
 	usual := []string{realProgramsLoad, "HLS at a proxy", "RTMP and HTTP-FLV at an edge", "WebRTC at an edge"}
 	loads, rows := r.quotedRows()
@@ -138,8 +138,9 @@ func (r *report) headlines() (lines [][]string) {
 	var worst [][]string
 	worstRatio := 0.0
 	for _, load := range loads {
-		ratio, relay := highestRatio(rows[load])
-		line := []string{load, "**" + formatRatio(ratio) + "** of " + relay + "'s"}
+		shown := (&relayTable{rows: rows[load]}).only(r.shown)
+		ratio, what, relay := highestRatio(shown.rows)
+		line := []string{load, what, "**" + formatRatio(ratio) + "** of " + relay + "'s"}
 
 		if slices.Contains(usual, load) {
 			lines = append(lines, line)
@@ -152,21 +153,19 @@ func (r *report) headlines() (lines [][]string) {
 	return append(lines, worst...)
 }
 
-// highestRatio compares srsx with the best of the other relays.
-func highestRatio(rows []comparison) (highest float64, beside string) {
-	for _, relay := range rows[0].quote.beside {
-		var ratios []float64
-		for _, row := range rows {
-			ratios = append(ratios, row.ratios(relay)...)
-		}
-
-		if len(ratios) > 0 && middle(ratios) > highest {
-			highest = middle(ratios)
-			beside = relay
+// highestRatio compares srsx with the best of the other relays, in the row where that is worst for srsx.
+func highestRatio(rows []comparison) (highest float64, what, beside string) {
+	for _, row := range rows {
+		for _, relay := range row.quote.beside {
+			if ratios := row.ratios(relay); len(ratios) > 0 && middle(ratios) > highest {
+				highest = middle(ratios)
+				what = row.what
+				beside = relay
+			}
 		}
 	}
 
-	return highest, beside
+	return highest, what, beside
 }
 
 // capacities returns the rows of scale.md, from the highest median of each load. That page states the constants.

@@ -31,7 +31,7 @@ func TestOneRunWritesAllPages(t *testing.T) {
 			"| players | srsx | nginx |\n", // HAProxy did not run
 			"| few, s of a core/GB | 2.00 (1.00 to 3.00) | 4.00; **0.60** (0.25 to 1.00) |",
 		},
-		readmePage: {"| at a proxy | **0.75** of nginx's |"},
+		readmePage: {"| at a proxy | few | **0.60** of nginx's |"},
 		scalePage:  {"| at a proxy | 3.00 | 1060 | 10 |"},
 	} {
 		for _, text := range append(wanted, "commit abc", "prose above", "prose below") {
