@@ -60,7 +60,7 @@ func (r *request) newPoll() fetch.Poll {
 	own := link.QueryOfResource(link.QueryOfViewer(r.URL.RawQuery))
 	unlisted := r.server.streams.VHosts.Unlisted(r.Host, r.URL.RawQuery)
 
-	tracked := fetch.TrackedRequest(r.source, r.Stream, r.URL, unlisted, own, r.Field("Authorization"), r.Field("Cookie"))
+	tracked := fetch.TrackedRequest(r.source, r.server.masterOf(r.Stream), r.URL, unlisted, own, r.Field("Authorization"), r.Field("Cookie"))
 	tracked.Context = r.Params.Get(link.ContextParam)
 	tracked.Host = r.Host
 	tracked.Query = own

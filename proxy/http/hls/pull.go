@@ -72,7 +72,8 @@ func (r *resource) fillPlaylist(ctx context.Context, item *store.Item, previous 
 }
 
 func (r *resource) newPoll(reload *m3u8.Position) fetch.Poll {
-	tracked := fetch.TrackedRequest(r.source, r.stream, r.file, r.server.streams.VHosts.Unlisted(r.vhost, ""), link.QueryOfResource(r.hint.Query)+r.variant)
+	master := r.server.masterOf(r.stream)
+	tracked := fetch.TrackedRequest(r.source, master, r.file, r.server.streams.VHosts.Unlisted(r.vhost, ""), link.QueryOfResource(r.hint.Query)+r.variant)
 	tracked.Host = r.vhost
 
 	return fetch.Poll{Request: r.request(nil), Source: admit.Source{Tracked: tracked}, Reload: reload}

@@ -69,9 +69,10 @@ type Server struct {
 	store     *store.Store
 	metrics   metrics
 
-	signed link.Shared
-	locks  lru.Cache[fetch.Key, *resource] // by folder; see login.go
-	saving sync.Mutex                      // keeps the store open; see [Server.PrepareSave]
+	signed  link.Shared
+	locks   lru.Cache[fetch.Key, *resource] // by folder; see login.go
+	masters lru.Cache[lb.Stream, lb.Stream] // by rendition; see master.go
+	saving  sync.Mutex                      // keeps the store open; see [Server.PrepareSave]
 }
 
 // NewServer returns a server.
@@ -82,6 +83,7 @@ func NewServer(config Config) *Server {
 	}
 
 	s := &Server{config: config, streams: config.Streams, gate: config.Gate, locks: lru.New[fetch.Key, *resource](maxLocked)}
+	s.masters = lru.New[lb.Stream, lb.Stream](maxRenditions)
 	s.streams.HasCache = config.Cache.Size > 0
 	s.store = store.New(store.Config{Streams: s.streams, Client: config.Fetch.Client, Hold: config.HoldTime, Space: config.Cache})
 	s.metrics = newMetrics(config.Metrics, s.store.Cache)

@@ -26,6 +26,10 @@ func (s *Server) GuardFile(from *http1.Request, files fs.FS, name string, serve 
 		if viewer.HasGuard && hasMediaExt(name) {
 			err = s.newRequest(viewer).serveStatic(w, files, name, serve)
 		} else {
+			if path.Ext(name) == ".m3u8" {
+				s.noteStaticMaster(from, files, name)
+			}
+
 			err = s.serveOtherFile(w, viewer.Request, serve)
 		}
 

@@ -82,7 +82,7 @@ func (r *Registrar) Register(ctx context.Context, beat Heartbeat, from Caller) (
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	unchanged, err := r.mayChange(origin, from.Addr)
+	unchanged, err := r.mayChange(origin, from)
 	isOwner := err == nil || from.HasToken
 	if !isOwner && !r.isBack(ctx, origin) {
 		r.balancer.Suspect(origin.ID, errClaimed) // if it has moved, its next heartbeat finds the old entry down
@@ -100,7 +100,7 @@ func (r *Registrar) Register(ctx context.Context, beat Heartbeat, from Caller) (
 
 // mayChange stops a caller from changing the incarnation or endpoints of a live origin, unless it
 // calls from the origin's IP or from the address that registered the origin.
-func (r *Registrar) mayChange(claimed lb.Origin, caller netip.Addr) (unchanged bool, err error) {
+func (r *Registrar) mayChange(claimed lb.Origin, caller Caller) (unchanged bool, err error) {
 	known, ok := r.balancer.Origin(claimed.ID)
 	switch {
 	case !ok:
@@ -109,7 +109,9 @@ func (r *Registrar) mayChange(claimed lb.Origin, caller netip.Addr) (unchanged b
 		return false, fmt.Errorf("%w: %s is a static origin of the configuration", lb.ErrDuplicateOrigin, claimed.ID)
 	case known.Incarnation == claimed.Incarnation && sameAddresses(known.Origin, claimed):
 		return true, nil
-	case known.State == lb.Down, known.IP == caller.String(), r.callerOf(claimed.ID) == caller:
+	case known.State == lb.Down, known.IP == caller.Addr.String(), r.callerOf(claimed.ID) == caller.Addr:
+		return false, nil
+	case caller.Local && sameAddresses(known.Origin, claimed): // the host has restarted, with this peer
 		return false, nil
 	default:
 		return false, fmt.Errorf("%w: %s is registered from another address", lb.ErrDuplicateOrigin, claimed.ID)

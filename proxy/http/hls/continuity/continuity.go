@@ -105,6 +105,7 @@ type playlist struct {
 	used        time.Time          // guarded by Tracker.mu: the last request
 
 	stream        lb.Stream
+	pace, target  time.Duration // of the last response
 	recorded      recorded
 	written       time.Time // when completeRecord last wrote
 	olderPeerSeen time.Time // when a peer without records last had viewers
@@ -264,6 +265,11 @@ func (p *playlist) noteResponse(r *Request, fresh *view) {
 	now := time.Now()
 
 	p.stream = r.Stream
+	p.target = fresh.targets(1)
+	if r.Master != r.Stream {
+		p.pace = fresh.pace()
+	}
+
 	p.numbering = p.at(fresh)
 	p.seen = now
 	p.watched = now
@@ -325,7 +331,7 @@ func (t *Tracker) Status(r Request, origin fingerprint.Full) Status {
 
 	status := Status{Offset: p.Offset, IsRenumbered: p.isRewritten(), IsKnown: p.Next == 0 || isWritten, Label: p.label}
 	status.IsAwaited = !isWritten && v != nil && p.isOf(r) && !p.Relayed && t.holds(v)
-	if time.Since(p.seen) <= t.config.Hold {
+	if time.Since(p.watched) <= 3*p.target {
 		status.Writer = p.Origin
 	}
 

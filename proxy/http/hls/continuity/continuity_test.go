@@ -199,7 +199,7 @@ func TestPlaylistGoesOn(t *testing.T) {
 			p.require(b, playlist("b", 0, 3), "8 a8 a9 | b1 b2", "#EXTINF:0.500,\nb1.ts\n#EXTINF:2,\n")
 		},
 		"after a handoff, for a new audience": func(p *peer) {
-			time.AfterFunc(time.Minute, p.Leave(p.request, a).End)
+			time.AfterFunc(10*time.Second, p.Leave(p.request, a).End)
 			p.request.Audience = "another"
 			p.require(b, playlist("b", 0, 1), "10 | b0")
 		},

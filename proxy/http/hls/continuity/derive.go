@@ -79,7 +79,7 @@ const unlimited = 1 << 20
 // update skips, and those of former runs until the new origin has filled its playlist. That must not
 // become shorter than three target durations (RFC 8216 section 6.2.2).
 func (n *numbering) join(before, listed *window, placeOf func(segment) place) *window {
-	if n.Run == 0 && listed.skipped == 0 {
+	if (n.Run == 0 && listed.skipped == 0) || n.IsBeside {
 		return listed
 	}
 

@@ -164,6 +164,11 @@ func (n *numbering) isIntact(index int) bool {
 	return !overwrites(n.ending(nil, false)) && !slices.ContainsFunc(n.Former[:index], overwrites)
 }
 
+// hasFiles is also true if a later run has replaced only its playlist.
+func (n *numbering) hasFiles(index int) bool {
+	return n.isIntact(index) || (index >= 0 && index < len(n.Former) && n.Former[index].IsDated)
+}
+
 // place says where viewers can fetch a segment of a former run.
 type place int
 
@@ -180,7 +185,7 @@ func (t *Tracker) placeOf(p *playlist, r Request, v *view, s segment) place {
 	}
 
 	index := p.Run - 1 - s.Run
-	if s.Run >= p.lostRuns && p.isIntact(index) && (p.Former[index].IsPlanned || t.config.IsUp(s.Origin)) {
+	if s.Run >= p.lostRuns && p.hasFiles(index) && (p.Former[index].IsPlanned || t.config.IsUp(s.Origin)) {
 		return atOrigin
 	}
 	if t.config.Store != nil && t.config.Store.Has(r, s.Origin, s.Run, s.URI) {
@@ -191,7 +196,7 @@ func (t *Tracker) placeOf(p *playlist, r Request, v *view, s segment) place {
 }
 
 // Keeper returns the origin that has written a former run of a stream under a fingerprint, of which only the start
-// counts. It may have restarted since. isIntact is false once the stream has returned there, unless the numbers have gone on.
+// counts. It may have restarted since. isIntact is false once the stream has returned there, unless it writes other names.
 func (t *Tracker) Keeper(stream lb.Stream, writer fingerprint.Full) (server lb.OriginID, isIntact bool) {
 	if writer == (fingerprint.Full{}) {
 		return "", false
@@ -215,7 +220,7 @@ func (t *Tracker) Keeper(stream lb.Stream, writer fingerprint.Full) (server lb.O
 	server = latest.Former[index].Server
 	hasReturned := slices.ContainsFunc(moves, func(m move) bool { return m.To == server && m.At.After(latest.Began) })
 
-	return server, latest.isIntact(index) && !hasReturned
+	return server, latest.Former[index].IsDated || (latest.isIntact(index) && !hasReturned)
 }
 
 // Check asks whether an old origin still has its segments. Origins delete them, or restart without them.

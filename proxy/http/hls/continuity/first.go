@@ -11,7 +11,7 @@ import (
 // one that a handoff has found, or else the one that follows the last in time. It may not be listed yet.
 func (p *playlist) firstOfRun(w, before *window, server lb.OriginID) int {
 	origin := w.last().Origin
-	if a := p.arrival; a.Origin == origin && a.Sequence >= w.first() && a.Sequence <= w.next() {
+	if a := p.arrival; a.Origin == origin && a.Sequence <= w.next() {
 		return a.Sequence
 	}
 	if p.hasForgottenRun(before, w) {

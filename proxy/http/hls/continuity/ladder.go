@@ -15,6 +15,9 @@ import (
 // maxMarks bounds the marks that a run remembers. A playlist that is further behind has other media.
 const maxMarks = 64
 
+// maxDrift is how far the sequence numbers of equal media may differ, and still count as the same.
+const maxDrift = 2
+
 // lead is the run with the highest discontinuity number.
 type lead struct {
 	numbering
@@ -23,7 +26,7 @@ type lead struct {
 }
 
 func (n *numbering) leads(l *lead) bool {
-	return n.Run > 0 && n.FirstDiscontinuity > l.FirstDiscontinuity
+	return n.Run > 0 && !n.IsBeside && n.FirstDiscontinuity > l.FirstDiscontinuity
 }
 
 // movesWith reports whether a playlist changes origins with the lead: it is of the same stream, or an origin makes it.
@@ -31,8 +34,10 @@ func (l *lead) movesWith(r *Request) bool { return !r.HasEncoder || l.Stream == 
 
 // inherited returns the lead's numbers for a playlist that has moved with it, but had no viewers then.
 func (l *lead) inherited(own *numbering, r *Request, fresh *view) (n numbering, ok bool) {
-	isBehind := l.Run > own.Run && (own.Next == 0 || l.Start > own.Next+1)
-	if !isBehind || !l.movesWith(r) {
+	isBehind := l.FirstDiscontinuity > own.FirstDiscontinuity && l.Began.After(own.Began)
+	isJustLate := time.Since(l.Began) < fresh.targets(2) && own.Next > 0 && l.Start <= own.Next+1 // as after a hung origin
+	hasStayed := own.Origin == fresh.last().Origin && own.Next > l.Start+1
+	if !isBehind || isJustLate || hasStayed || !l.movesWith(r) {
 		return n, false
 	}
 
@@ -42,7 +47,9 @@ func (l *lead) inherited(own *numbering, r *Request, fresh *view) (n numbering, 
 	}
 
 	n = l.numbering
+	n.Run = max(l.Run, own.Run+1)
 	n.Show = r.Show
+	n.Start = max(l.Start, own.Next)
 	n.FirstDuration = 0
 	if isBeside {
 		n.Start = min(n.Start, fresh.last().Sequence+n.Offset)
@@ -73,12 +80,18 @@ func (l *lead) withMarks(n numbering, r *Request, fresh *view) (_ numbering, isN
 	}
 
 	last := fresh.startOfLast(time.Since(l.Began)+fresh.pace()/2, fresh.next()) + n.Offset
+	if isAligned := max(last-l.Start, l.Start-last) <= maxDrift; isAligned {
+		last = l.Start
+	}
+
 	first := max(last-missing+1, n.Next, n.Start+1)
-	if n.Next == 0 {
+	if n.Next == 0 { // so it may count from any number
+		missing = 1
+		first = max(last, 1)
 		n = n.at(fresh)
 		n.Show = r.Show
 		n.Next = first
-		n.LastDiscontinuity = fresh.Segments[max(first-1-fresh.first(), 0)].Discontinuity
+		n.LastDiscontinuity = l.FirstDiscontinuity - 1
 	}
 
 	n.Marks = slices.Clone(n.Marks[max(len(n.Marks)+missing-maxMarks, 0):])
@@ -87,27 +100,4 @@ func (l *lead) withMarks(n numbering, r *Request, fresh *view) (_ numbering, isN
 	}
 
 	return n, true
-}
-
-// neighbour returns the numbers of another stream of the same master that has viewers at this peer, or nil.
-func (t *Tracker) neighbour(r *Request) *numbering {
-	if r.Master == r.Stream {
-		return nil
-	}
-
-	t.mu.Lock()
-	defer t.mu.Unlock()
-
-	var found *numbering
-	newest := time.Now().Add(-maxSilence)
-	for _, p := range t.playlists {
-		p.mu.Lock()
-		if p.recorded.master == r.Master && p.stream != r.Stream && p.seen.After(newest) {
-			found = new(p.numbering)
-			newest = p.seen
-		}
-		p.mu.Unlock()
-	}
-
-	return found
 }

@@ -68,6 +68,9 @@ func (p *playlist) awaitDeparture(ctx context.Context, r Request) *window {
 	leaving := p.leaving
 	last := p.viewOf(r).stored()
 	isSameShow := p.isOf(r)
+	if leaving != nil && last != nil && p.isWatched(last) {
+		p.watched = time.Now()
+	}
 	p.mu.Unlock()
 	if leaving == nil || !isSameShow {
 		return nil

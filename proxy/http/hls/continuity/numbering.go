@@ -2,6 +2,7 @@ package continuity
 
 import (
 	"cmp"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -36,8 +37,9 @@ type numbering struct {
 	Former []formerRun `json:"former,omitempty"` // newest first
 
 	// Earlier releases drop these.
-	Began    time.Time `json:"began,omitzero"`  // when the run was first listed; zero for run 0
-	Marks    []int     `json:"marks,omitempty"` // our numbers of the segments that get a discontinuity; see ladder.go
+	Began    time.Time `json:"began,omitzero"`   // when the run was first listed; zero for run 0
+	Marks    []int     `json:"marks,omitempty"`  // our numbers of the segments that get a discontinuity; see ladder.go
+	IsBeside bool      `json:"beside,omitempty"` // it has taken the numbers of a [neighbour]
 	Forecast forecast  `json:"forecast,omitzero"`
 }
 
@@ -58,7 +60,11 @@ type formerRun struct {
 	Marks  []int `json:"marks,omitempty"`
 
 	IsPlanned bool `json:"planned,omitempty"` // the origin was healthy, and the next run continues its media
+	IsDated   bool `json:"dated,omitempty"`   // the names of its files have the time, so no later run uses them
 }
+
+// datedName matches Unix milliseconds, as in SRS's [timestamp], and a date with its time of day.
+var datedName = regexp.MustCompile(`\d{13,}`)
 
 // isOf reports whether a request is for the playlist's show, as far as that is known.
 func (n *numbering) isOf(r Request) bool { return r.Show == "" || r.Show == n.Show }
@@ -162,6 +168,10 @@ func (n *numbering) restart(fresh *view, first int, ended formerRun) numbering {
 // ending describes the present run after it has ended with a window, which may be nil.
 func (n *numbering) ending(last *window, isPlanned bool) formerRun {
 	ended := formerRun{Origin: n.Origin, Server: n.Server, Next: n.Next - n.Offset, Start: n.Start, Offset: n.Offset, Marks: n.Marks, IsPlanned: isPlanned}
+	if last != nil && !n.Relayed {
+		newest := last.between(max(n.Start, last.next()-2), last.next())
+		ended.IsDated = len(newest) == 2 && datedName.FindString(newest[0].name()) != datedName.FindString(newest[1].name())
+	}
 	if last != nil && last.next() == n.Next {
 		ended.Last = strings.Clone(last.last().name())
 	}

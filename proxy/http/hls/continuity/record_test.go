@@ -136,6 +136,17 @@ func TestRenditionsStayInStep(t *testing.T) {
 			moved(f, "cam").requireEnd(c, playlist("c", 0, 1), 11, 2)
 			french.requireEnd(c, playlist("f", 0, 2), 12, 2)
 		},
+		"a language that was left between two moves": func(f *fleet) {
+			video := moved(f, "cam")
+			french := f.peer("cam", "/french")
+			french.get(b, playlist("f", 0, 1))
+			video.get(b, playlist("b", 0, 2))
+
+			french.Leave(french.request, b).End() // its last viewer still has a session
+			video.requireEnd(a, playlist("x", 0, 1), 12, 2)
+			time.Sleep(22 * time.Second)
+			french.requireEnd(a, playlist("f", 9, 12), 23, 2)
+		},
 		"a stream that the origin transcodes": func(f *fleet) {
 			moved(f, "hi")
 			low := f.peer("lo", "")
@@ -158,11 +169,21 @@ func TestRenditionsStayInStep(t *testing.T) {
 		},
 		"an unwatched stream that moves alone": func(f *fleet) {
 			high := f.peer("hi", "")
-			f.move(lb.StreamReplaced, "lo", "a", "b")
+			f.left["a"] = playlist("l", 90, 100)
+			f.move(lb.StreamPromoted, "lo", "a", "b")
 			high.get(c, playlist("h", 97, 100))
 
 			high.request = f.peer("lo", "").request
 			high.requireEnd(b, playlist("l", 0, 1), 99, 0)
+		},
+		"an unwatched stream beside one that has started again": func(f *fleet) {
+			high := f.peer("hi", "")
+			f.move(lb.StreamReplaced, "hi", "a", "b")
+			time.Sleep(time.Minute)
+			high.get(b, playlist("h", 27, 30))
+
+			high.request = f.peer("lo", "").request
+			high.requireEnd(c, playlist("l", 500, 503), 29, 0)
 		},
 	})
 }
@@ -271,6 +292,16 @@ func TestWindowOutlivesADrain(t *testing.T) {
 			f.move(lb.StreamPromoted, "cam", "c", "b")
 			time.Sleep(6 * time.Second)
 			f.peer("cam", "").require(b, playlist("b", 0, 3), "0 | a0 a1 a2 | c0 c1 | b0 b1 b2")
+		},
+		"and the way back, if the names have the time": func(f *fleet) {
+			const dated = "1800000000000"
+
+			p := f.peer("cam", "")
+			p.get(a, playlist(dated, 0, 100))
+			p.Leave(p.request, a).End()
+			p.get(b, playlist("b", 0, 2))
+			p.Leave(p.request, b).End()
+			p.requireStart(fingerprint.Full{'a', 2}, playlist("x", 0, 1), "0 | "+dated)
 		},
 		"but not that of an earlier show": func(f *fleet) {
 			drained(f)

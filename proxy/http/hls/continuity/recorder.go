@@ -94,8 +94,7 @@ func (r *Recorder) endRecords(ctx context.Context) error {
 	var writes []lb.ItemWrite
 	for _, table := range Tables() {
 		for row := range r.Store.Tables().Scan(table.Name, "") {
-			stream, _ := lb.ParseStream(row.Key) // zero has no placement
-			if _, _, isPlaced := r.Placements.Lookup(stream); isPlaced {
+			if r.isInUse(row) {
 				continue
 			}
 
@@ -107,6 +106,20 @@ func (r *Recorder) endRecords(ctx context.Context) error {
 	}
 
 	return r.write(ctx, writes)
+}
+
+// isInUse also goes by the lead, because a master playlist may have no placement of its own.
+func (r *Recorder) isInUse(row lb.Item) bool {
+	stream, _ := lb.ParseStream(row.Key) // zero has no placement
+	if _, _, isPlaced := r.Placements.Lookup(stream); isPlaced {
+		return true
+	}
+
+	recorded, _ := readRow[numbers](r.Store, numbersTable, stream)
+	leader, _ := lb.ParseStream(recorded.Lead.Stream)
+	_, _, isPlaced := r.Placements.Lookup(leader)
+
+	return isPlaced
 }
 
 func (r *Recorder) write(ctx context.Context, writes []lb.ItemWrite) error {

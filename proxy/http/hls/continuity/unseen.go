@@ -16,7 +16,7 @@ type unseenMoves struct {
 	last      move       // zero: it is not recorded
 	first     int        // the origin's number of the first segment since then
 	visits    []*view    // the playlists that the last origins still have, in the order of the moves
-	neighbour *numbering // may be nil
+	neighbour *neighbour // may be nil
 	lead      lead
 	limit     int // a number that no dead peer has used
 }
@@ -24,15 +24,15 @@ type unseenMoves struct {
 // findUnseen returns nil if viewers have seen each move. isReady is false while an origin may list only what it has
 // from an earlier visit. p.deciding is held.
 func (t *Tracker) findUnseen(p *playlist, r *Request, fresh *view, read Reader) (u *unseenMoves, isReady bool) {
+	beside := t.neighbourOf(r, fresh)
+
 	p.mu.Lock()
-	u, moves, isReady := t.missedMoves(p, r, fresh)
+	u, moves, isReady := t.missedMoves(p, r, fresh, beside)
 	p.mu.Unlock()
 
 	if u == nil || !isReady {
 		return nil, isReady
 	}
-
-	u.neighbour = t.neighbour(r)
 
 	// Only a ladder needs the old numbers, once the new origin has filled its playlist.
 	isWhole := durationOf(fresh.Segments)+fresh.targets(3)+maxSilence > time.Since(u.last.At)
@@ -40,30 +40,47 @@ func (t *Tracker) findUnseen(p *playlist, r *Request, fresh *view, read Reader) 
 		u.visits = t.readVisits(moves, fresh.server, read)
 	}
 
+	// A join would cost all renditions a discontinuity, which only a long window is worth.
+	isLong := func(v *view) bool { return durationOf(v.Segments) > KeptWindow+v.targets(2) }
+	if beside != nil && !slices.ContainsFunc(u.visits, isLong) {
+		u.visits = nil
+	}
+
 	return u, true
 }
 
 // missedMoves is the part of findUnseen that needs p.mu.
-func (t *Tracker) missedMoves(p *playlist, r *Request, fresh *view) (u *unseenMoves, moves []move, isReady bool) {
-	isHandedOff := p.leftRuns > p.Run && time.Since(p.seen) < 2*viewTTL
-	if fresh.isRelayed() || isHandedOff || time.Since(p.watched) < fresh.targets(3) {
+func (t *Tracker) missedMoves(p *playlist, r *Request, fresh *view, beside *neighbour) (u *unseenMoves, moves []move, isReady bool) {
+	if fresh.isRelayed() || time.Since(p.watched) < fresh.targets(3) {
 		return nil, nil, true
 	}
 
 	if n, ok := p.recorded.lead.inherited(&p.numbering, r, fresh); ok {
 		t.learn(p, n)
 	}
-	if p.isWatched(fresh.window) || (p.Next > 0 && !p.isOf(*r)) {
+	if p.Next > 0 && !p.isOf(*r) {
 		return nil, nil, true
 	}
 
 	all, _ := readRow[[]move](t.config.Records, movesTable, r.Stream)
 	moves = p.movesSince(all, r, fresh.server)
+	u = &unseenMoves{lead: p.recorded.lead, neighbour: beside, first: fresh.firstWithMedia()}
+
 	if len(moves) == 0 && !p.hasChanged(r, fresh) {
+		if beside == nil || !t.hasMoves(beside.stream) || !beside.hasDrifted(&p.numbering, fresh) {
+			u = nil
+		}
+
+		return u, nil, true
+	}
+
+	// Requests may only have waited for a hung origin.
+	isPlanned := len(moves) > 0 && moves[0].IsPlanned
+	isHandedOff := p.arrival.Origin == fresh.last().Origin && len(moves) <= 1
+	if (beside == nil || !isPlanned) && (isHandedOff || p.isWatched(fresh.window)) {
 		return nil, nil, true
 	}
 
-	u = &unseenMoves{lead: p.recorded.lead}
 	if len(moves) > 0 {
 		u.last = moves[len(moves)-1]
 	}
@@ -75,6 +92,12 @@ func (t *Tracker) missedMoves(p *playlist, r *Request, fresh *view) (u *unseenMo
 	u.first, isReady = p.firstSince(u.last.At, fresh, hasReturned)
 
 	return u, moves, isReady
+}
+
+func (t *Tracker) hasMoves(stream lb.Stream) bool {
+	moves, _ := readRow[[]move](t.config.Records, movesTable, stream)
+
+	return len(moves) > 0
 }
 
 // isWatched reports whether a living peer knows the last number that players have seen.
@@ -160,19 +183,23 @@ func (u *unseenMoves) replay(n numbering, r *Request, fresh *view) numbering {
 		n, last = u.replayVisit(n, last, visit, min(overlap, durationOf(fresh.between(u.first, fresh.next()))))
 	}
 
-	ended := n.ending(last, last != nil)
 	if last == nil && u.neighbour != nil {
-		n.Next = max(n.Next, u.neighbour.Next-(fresh.next()-u.first), 1)
-		if isUnknown {
-			n.LastDiscontinuity = u.neighbour.LastDiscontinuity - 1
-		}
-	} else if last == nil {
+		return u.neighbour.beside(n, fresh, u.first)
+	}
+
+	ended := n.ending(last, last != nil)
+	if last == nil {
 		n.Next = max(n.Next, u.limit, u.first)
 	}
 
 	n.LastDiscontinuity = max(n.LastDiscontinuity, u.lead.FirstDiscontinuity-1)
 
-	return n.restart(fresh, u.first, ended)
+	next := n.restart(fresh, u.first, ended)
+	if listed := u.last.At.Add(fresh.pace()); !u.last.At.IsZero() && listed.Before(next.Began) {
+		next.Began = listed
+	}
+
+	return next
 }
 
 // replayVisit adds an old origin's playlist without its last period. before is that of the visit before, or nil.
