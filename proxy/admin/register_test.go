@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"net/http"
 	"net/netip"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -452,4 +453,16 @@ func TestTCPAndUDPPortsOfOneNumberDiffer(t *testing.T) {
 	if err := errors.Join(tcp.CheckNotSelf(overUDP), udp.CheckNotSelf(overTCP)); err != nil {
 		t.Error(err)
 	}
+}
+
+// A restarted peer does not know that the heartbeats have come by loopback before.
+func TestOriginOfThisHostRestartsAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := start(t, nil)
+		for pid, caller := range []string{"10.0.0.5", "127.0.0.1"} {
+			if status, text := a.register(heartbeat("v", strconv.Itoa(pid+1), "10.0.0.5", "1935"), caller); status != http.StatusOK {
+				t.Errorf("register from %s = %d %s", caller, status, text)
+			}
+		}
+	})
 }

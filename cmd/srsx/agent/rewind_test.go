@@ -2,10 +2,14 @@ package agent_test
 
 import (
 	"net/http"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
+	"srsx/test/kit/agenttest"
+	"srsx/test/kit/origintest"
 	"srsx/test/kit/waittest"
 )
 
@@ -56,4 +60,34 @@ func TestFirstGuestRewindsThroughAMoveWithinItsShow(t *testing.T) {
 		status, text := r.get(guest.address, "/live/room.m3u8?hls_ctx=c&key="+guest.key)
 		return status == http.StatusOK && !strings.Contains(text, "room-20.ts")
 	})
+}
+
+func TestRenditionsOfAStaticMasterStayInStep(t *testing.T) {
+	t.Parallel()
+
+	folder := t.TempDir()
+	master := "#EXTM3U\n#EXT-X-STREAM-INF:BANDWIDTH=2\nlive/hi.m3u8\n#EXT-X-STREAM-INF:BANDWIDTH=1\nlive/lo.m3u8\n"
+
+	err := os.WriteFile(filepath.Join(folder, "all.m3u8"), []byte(master), 0o600)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	p := agenttest.Start(t, agenttest.Options{Flags: []string{"-static", folder}})
+	p.StartOrigin(t, origintest.Config{})
+	p.Publish(t, "hi")
+	p.Publish(t, "lo")
+
+	viewer := &room{t: t, front: p, extraWait: waittest.Timeout}
+	has := func(link, want string) bool {
+		_, text := viewer.get("", link)
+		return strings.Contains(text, want)
+	}
+
+	waittest.Eventually(t, "the playlists", func() bool { return has("/all.m3u8", master) && has("/live/hi.m3u8?hls_ctx=c", "#EXTINF") })
+	runWithNotes(t, p, "placement", "move", "live/hi", "-to", p.StartOrigin(t, origintest.Config{}).Server())
+
+	for _, name := range []string{"hi", "lo"} {
+		waittest.Eventually(t, name+" has a discontinuity", func() bool { return has("/live/"+name+".m3u8?hls_ctx=c", "DISCONTINUITY") })
+	}
 }

@@ -75,6 +75,9 @@ func (l *lead) withMarks(n numbering, r *Request, fresh *view) (_ numbering, isN
 
 	isAboutToMove := l.movesWith(r) && len(l.Former) > 0 && l.Former[0].Origin == fresh.last().Origin && l.Origin != l.Former[0].Origin
 	missing := l.FirstDiscontinuity - n.apply(fresh.window).last().Discontinuity
+	if !n.isRewritten() && n.Next > 0 { // with a mark, it counts on from what players have seen
+		missing -= n.discontinuityShift(fresh.window)
+	}
 	if isAboutToMove || missing <= 0 || missing > maxMarks {
 		return n, false
 	}

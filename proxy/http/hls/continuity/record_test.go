@@ -162,6 +162,13 @@ func TestRenditionsStayInStep(t *testing.T) {
 			low.requireEnd(c, playlist("l", 11, 14), 13, 1)
 			f.peer("lo", "").requireEnd(c, playlist("l", 12, 15), 14, 1)
 		},
+		"a stream whose opening mark has slid out since": func(f *fleet) {
+			low := f.peer("lo", "")
+			low.get(b, playlist("l", 0, 3))
+			time.Sleep(14 * time.Second)
+			moved(f, "hi").requireEnd(c, playlist("c", 0, 1), 11, 2)
+			low.requireEnd(b, playlist("l", 8, 13), 12, 2)
+		},
 		"an unwatched stream that stays": func(f *fleet) {
 			moved(f, "hi").get(c, playlist("c", 0, 1))
 			time.Sleep(time.Minute)
