@@ -229,9 +229,10 @@ func (c PutOrigin) appendTo(b []byte) []byte { return appendRegistration(b, c.Or
 // appendRegistration appends the fields that an origin reports. The state machine manages the
 // others.
 func appendRegistration(b []byte, o Origin) []byte {
+	o = o.Packed()
 	b = appendIncarnation(appendText(b, string(o.ID)), o.Incarnation)
 	b = appendText(appendText(b, o.DeviceID), o.IP)
-	for _, list := range o.Endpoints.Lists() {
+	for _, list := range o.Endpoints.Lists()[:fixedProtocols] {
 		b = appendTexts(b, list)
 	}
 	b = appendTexts(b, o.Labels)
@@ -250,7 +251,7 @@ func readRegistration(r *reader) Origin {
 		Weight:      r.uint32(),
 		MaxStreams:  r.uint32(),
 		Static:      r.bool(),
-	}
+	}.Unpacked()
 }
 
 func (c SetUp) appendTo(b []byte) []byte {

@@ -68,58 +68,6 @@ type Incarnation struct {
 	PID     string
 }
 
-// Protocol is what an origin has to serve for a stream to be placed on it.
-type Protocol uint8
-
-// The protocols of SRS's heartbeat. HTTP covers HTTP-FLV, HTTP-TS and HLS; API
-// covers WHIP, WHEP and the older JSON calls.
-const (
-	RTMP Protocol = iota
-	HTTP
-	API
-	SRT
-	RTC
-)
-
-// String returns the protocol's name in a heartbeat.
-func (p Protocol) String() string {
-	if p > RTC {
-		return fmt.Sprintf("protocol(%d)", uint8(p))
-	}
-	return [...]string{RTMP: "rtmp", HTTP: "http", API: "api", SRT: "srt", RTC: "rtc"}[p]
-}
-
-// Endpoints lists the full addresses at which an origin serves each protocol: host:port for RTMP,
-// HTTP and API, udp://host:port or tcp://host:port for SRT and RTC. The first of each list is used.
-type Endpoints struct {
-	RTMP []string `json:"rtmp,omitempty"`
-	HTTP []string `json:"http,omitempty"`
-	API  []string `json:"api,omitempty"`
-	SRT  []string `json:"srt,omitempty"`
-	RTC  []string `json:"rtc,omitempty"`
-}
-
-// Of returns the endpoints that serve p, none when the origin does not.
-func (e Endpoints) Of(p Protocol) []string {
-	switch p {
-	case RTMP:
-		return e.RTMP
-	case HTTP:
-		return e.HTTP
-	case API:
-		return e.API
-	case SRT:
-		return e.SRT
-	case RTC:
-		return e.RTC
-	default:
-		return nil
-	}
-}
-
-// Lists returns the endpoints of all protocols, in the order of [Protocol].
-func (e Endpoints) Lists() [][]string { return [][]string{e.RTMP, e.HTTP, e.API, e.SRT, e.RTC} }
-
 // IsSameProcess reports whether both are one run of one server.
 func (o Origin) IsSameProcess(other *Origin) bool {
 	return o.ID == other.ID && o.Incarnation == other.Incarnation
@@ -129,33 +77,6 @@ func (o Origin) IsSameProcess(other *Origin) bool {
 func (o Origin) IsSameServer(other *Origin) bool {
 	return o.ID == other.ID || (len(o.Endpoints.RTMP) > 0 && slices.Equal(o.Endpoints.RTMP, other.Endpoints.RTMP))
 }
-
-// First returns the first protocol that is served.
-func (e Endpoints) First() (p Protocol) {
-	for p < RTC && len(e.Of(p)) == 0 {
-		p++
-	}
-	return p
-}
-
-// Protocols is a set with one bit for each [Protocol].
-type Protocols uint8
-
-// With returns the set with a further protocol.
-func (set Protocols) With(p Protocol) Protocols { return set | 1<<p }
-
-// Protocols returns those that are served.
-func (e Endpoints) Protocols() (served Protocols) {
-	for p := RTMP; p <= RTC; p++ {
-		if len(e.Of(p)) > 0 {
-			served = served.With(p)
-		}
-	}
-	return served
-}
-
-// Serves reports whether all of some protocols are served.
-func (e Endpoints) Serves(wanted Protocols) bool { return wanted&^e.Protocols() == 0 }
 
 // OriginState says what an origin may be used for.
 type OriginState uint8

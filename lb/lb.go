@@ -14,6 +14,7 @@ type (
 	Incarnation = fsm.Incarnation
 	Protocol    = fsm.Protocol
 	Protocols   = fsm.Protocols
+	Trait       = fsm.Trait
 	Endpoints   = fsm.Endpoints
 	OriginState = fsm.OriginState
 	Origin      = fsm.Origin
@@ -28,6 +29,7 @@ type (
 // See the constants of the same names in fsm.
 const (
 	DefaultVHost  = fsm.DefaultVHost
+	ProtocolCount = fsm.ProtocolCount
 	DefaultWeight = fsm.DefaultWeight
 
 	RTMP = fsm.RTMP
@@ -35,6 +37,14 @@ const (
 	API  = fsm.API
 	SRT  = fsm.SRT
 	RTC  = fsm.RTC
+
+	AnyTrait     = fsm.AnyTrait
+	OverTCP      = fsm.OverTCP
+	OverUDP      = fsm.OverUDP
+	SpeaksHTTP   = fsm.SpeaksHTTP
+	HasURL       = fsm.HasURL
+	CarriesMedia = fsm.CarriesMedia
+	IsStandard   = fsm.IsStandard
 
 	Up       = fsm.Up
 	Down     = fsm.Down
@@ -56,3 +66,9 @@ func ParseStream(text string) (Stream, error) { return fsm.ParseStream(text) }
 
 // EscapePrefix writes the start of a stream's name with escapes; see [fsm.EscapePrefix].
 func EscapePrefix(prefix string) string { return fsm.EscapePrefix(prefix) }
+
+// ParseProtocol returns the protocol of a name; see [fsm.ParseProtocol].
+func ParseProtocol(name string) (p Protocol, found bool) { return fsm.ParseProtocol(name) }
+
+// EndpointsFrom returns the endpoints that a function gives for each protocol.
+func EndpointsFrom(of func(Protocol) []string) Endpoints { return fsm.EndpointsFrom(of) }

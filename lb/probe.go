@@ -37,7 +37,7 @@ func (e SilentPortError) Error() string {
 
 // SilentPort finds a [SilentPortError] in the text of a reason.
 func SilentPort(reason string) (port Protocol, found bool) {
-	for _, port := range []Protocol{RTMP, HTTP, API, SRT} {
+	for _, port := range HasURL.Protocols() {
 		if strings.HasSuffix(reason, SilentPortError{port}.Error()) {
 			return port, true
 		}
@@ -48,13 +48,15 @@ func SilentPort(reason string) (port Protocol, found bool) {
 // OnlyPort returns an origin whose probe asks one port of o for an answer, and touches no other.
 func OnlyPort(o Origin, port Protocol) Origin {
 	only := Origin{ID: o.ID, Incarnation: Incarnation{Service: onlyPort}}
-	switch port {
-	case RTMP:
+	switch {
+	case port == RTMP:
 		only.Endpoints.RTMP = o.Endpoints.RTMP
-	case SRT:
+	case port == SRT:
 		only.Endpoints.SRT = o.Endpoints.SRT
-	default:
+	case port.Has(SpeaksHTTP):
 		only.Endpoints.API = o.Endpoints.Of(port) // any HTTP port answers as an API does
+	default:
+		only.Endpoints.HTTP = o.Endpoints.Of(port) // without an API, the probe only connects
 	}
 	return only
 }

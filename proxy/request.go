@@ -8,15 +8,12 @@ import (
 	"srsx/lb"
 )
 
-// ChannelKind is the [Request.Kind] of a channel's own sessions.
-const ChannelKind = "channel"
-
 // Request asks to publish or play a stream. Each session keeps one, so its small fields stand together.
 type Request struct {
 	Spelling
 
 	Stream   lb.Stream
-	Kind     string         // for logs and metrics: rtmp, flv, ts, mp3, aac, hls, whip, whep, srt, pull
+	Kind     Kind
 	Client   netip.AddrPort // the real client, behind PROXY protocol or a trusted header
 	Protocol lb.Protocol    // the origin must serve it
 	Publish  bool
@@ -96,11 +93,11 @@ func (r Request) HasSessionHere() bool { return r.AtEdge == nil || r.Pass != "" 
 
 // IsRelayed reports whether an edge gives a client a connection of its own to upstream.
 func (r Request) IsRelayed() bool {
-	return !r.Shared && r.Kind != "hls" && r.Kind != "pull" && r.Kind != ChannelKind
+	return !r.Shared && !r.Kind.IsPolled() && !r.Kind.IsOwn()
 }
 
 // NeedsSeat reports whether the session is a player that keeps a connection to its origin, as one of HLS does not.
-func (r Request) NeedsSeat() bool { return !r.Publish && !r.Shared && r.Kind != "hls" }
+func (r Request) NeedsSeat() bool { return !r.Publish && !r.Shared && !r.Kind.IsPolled() }
 
 // Direction returns "publish" or "play", as metrics and traces name it.
 func (r Request) Direction() string {

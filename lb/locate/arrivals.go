@@ -3,6 +3,8 @@ package locate
 import (
 	"net/netip"
 	"time"
+
+	"srsx/lb"
 )
 
 // A peer never probes an edge's public address: it may be unable to reach that, and an edge could name any host. It
@@ -70,7 +72,7 @@ func (m misses) bars(client netip.Addr, now time.Time) bool {
 
 // unreachedListener returns a listener at which this peer's viewers do not arrive, or "".
 func (e *edge) unreachedListener(now time.Time) string {
-	for _, listener := range []string{"http", "api"} {
+	for _, listener := range lb.SpeaksHTTP.Names() {
 		if e.missed[listener].clients.holds(missMemory, now) {
 			return listener
 		}

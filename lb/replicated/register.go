@@ -53,7 +53,10 @@ func (g *registry) Register(ctx context.Context, r lb.Registration) error {
 }
 
 func (g *registry) registerAtLeader(ctx context.Context, node Node, r lb.Registration) error {
-	reply, err := askLeader(ctx, g.log, callRegister, r)
+	packed := r
+	packed.Origin = r.Origin.Packed() // the leader may not know all of its protocols
+
+	reply, err := askLeader(ctx, g.log, callRegister, packed)
 	if err != nil {
 		return err
 	}

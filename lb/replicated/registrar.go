@@ -26,6 +26,8 @@ func (l *leader) handleRegister(ctx context.Context, r lb.Registration) (reply r
 }
 
 func (l *leader) register(ctx context.Context, r lb.Registration) error {
+	r.Origin = r.Origin.Unpacked()
+
 	var old lb.Origin
 	var known bool
 	l.node.View(func(s *fsm.State) { old, known = s.Origin(r.Origin.ID) })

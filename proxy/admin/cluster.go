@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"srsx/lb"
+	"srsx/proxy"
 	"srsx/proxy/admin/jsonapi"
 	"srsx/proxy/admin/peers"
 )
@@ -144,7 +145,7 @@ func (a *clusterAPI) listMembers(r *http.Request) (object, error) {
 
 	for _, e := range edges {
 		members = append(members, Member{
-			Name: e.Name, Addr: e.Addr, State: string(e.State), Role: "outside", Serves: "edge",
+			Name: e.Name, Addr: e.Addr, State: string(e.State), Role: "outside", Serves: string(proxy.RoleEdge),
 			Version: e.Version, Streams: e.Streams, Sessions: e.Sessions,
 		})
 	}

@@ -12,6 +12,7 @@ import (
 
 	"srsx/lb"
 	"srsx/lb/group"
+	"srsx/proxy"
 	"srsx/proxy/admin/doctor"
 	"srsx/proxy/admin/peers"
 	"srsx/proxy/origin/advice"
@@ -131,7 +132,7 @@ type Config struct {
 	EdgeDrains    EdgeDrains    // required for the routes that change edges
 	Channels      Channels      // default: there are none
 
-	Role   string              // edge and both list their own viewers in SRS's API
+	Role   proxy.PeerRole      // edge and both list their own viewers in SRS's API
 	Sign   Signer              // required
 	Redact func(string) string // removes clients' credentials from a URL; default: none
 

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strings"
 
 	"srsx/lb"
 	"srsx/proxy/admin/jsonapi"
@@ -22,10 +23,9 @@ type candidateView struct {
 
 // explain says why a stream is on its origin, or where it would go. It takes this peer's view: it skips ejected origins.
 func (a *placementsAPI) explain(r *http.Request) (object, error) {
-	protocols := map[string]lb.Protocol{"rtmp": lb.RTMP, "http": lb.HTTP, "api": lb.API, "srt": lb.SRT, "rtc": lb.RTC}
-	protocol, ok := protocols[cmp.Or(r.URL.Query().Get("protocol"), "rtmp")]
+	protocol, ok := lb.ParseProtocol(cmp.Or(r.URL.Query().Get("protocol"), "rtmp"))
 	if !ok {
-		return nil, jsonapi.BadField("protocol", "is none of rtmp, http, api, srt, rtc")
+		return nil, jsonapi.BadField("protocol", "is none of "+strings.Join(lb.AnyTrait.Names(), ", "))
 	}
 	want := lb.Want{Stream: streamOf(r), Protocol: protocol}
 	_, want.Avoid = a.router.Health().Avoid(want.Stream, protocol)
@@ -213,6 +213,10 @@ func (a *placementsAPI) howToServe(placed *lb.Placement, protocol lb.Protocol) s
 }
 
 func enableProtocol(p lb.Protocol) string {
-	section := [...]string{lb.RTMP: "listen", lb.HTTP: "http_server", lb.API: "http_api", lb.SRT: "srt_server", lb.RTC: "rtc_server"}[p]
+	if !p.Has(lb.IsStandard) {
+		return fmt.Sprintf("add %s: [PORT] to the entry of an origin that serves it; to play without that, use -role both", p)
+	}
+
+	section := [lb.ProtocolCount]string{lb.RTMP: "listen", lb.HTTP: "http_server", lb.API: "http_api", lb.SRT: "srt_server", lb.RTC: "rtc_server"}[p]
 	return fmt.Sprintf("enable %s in srs.conf (a static origin needs its %s port in the configuration)", section, p)
 }

@@ -105,7 +105,7 @@ func (s *Server) sample(context.Context) {
 // Discover finds the origins' own streams until ctx ends. It returns at once on an edge outside a
 // cluster, whose origins are peers.
 func (s *Server) Discover(ctx context.Context) {
-	if s.config.Role != "edge" || s.config.Shared != nil {
+	if !s.config.Role.IsEdge() || s.config.Shared != nil {
 		s.finder.Run(ctx)
 	}
 }

@@ -23,7 +23,7 @@ func edgeAPI(t *testing.T, role string) (api, uint64) {
 	a := start(t, func(c *admin.Config) {
 		router = routing.New(c.Balancer, routing.Config{})
 		c.Sessions = router
-		c.Role = role
+		c.Role = proxy.PeerRole(role)
 		c.Redact = access.New(access.Config{Play: []access.Rule{{}}}, access.Peers{}).Redact
 	})
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {

@@ -16,7 +16,7 @@ import (
 )
 
 // Kind is the [proxy.Request.Kind] of a channel's sessions.
-const Kind = proxy.ChannelKind
+const Kind = proxy.KindChannel
 
 // Spec describes a channel.
 type Spec struct {

@@ -24,7 +24,7 @@ type subject struct {
 	Unclear  string      `json:"unclear,omitempty"`
 
 	Protocol  lb.Protocol `json:"protocol"`
-	Kind      string      `json:"kind"`
+	Kind      proxy.Kind  `json:"kind"`
 	Publish   bool        `json:"publish,omitempty"`
 	Linked    bool        `json:"linked,omitempty"` // from one of the edge's HLS playlists
 	File      string      `json:"file,omitempty"`
@@ -84,12 +84,12 @@ func requestOf(s *subject, v *visitor) (proxy.Request, error) {
 
 	r := proxy.Request{
 		Spelling: proxy.Spelling{Written: s.Written, Aliases: s.Aliases, Forms: s.Forms, Unlisted: s.Unlisted},
-		Stream:   s.Stream, Protocol: s.Protocol, Kind: printable(s.Kind, maxName), Publish: s.Publish, File: s.File, IsSegment: s.IsSegment,
+		Stream:   s.Stream, Protocol: s.Protocol, Kind: proxy.Kind(printable(string(s.Kind), maxName)), Publish: s.Publish, File: s.File, IsSegment: s.IsSegment,
 		Client: v.Addr, Host: v.Host, Query: v.Query, Page: v.Page, TcURL: v.TcURL, Bearer: v.Bearer,
 		UserAgent: proxy.NewUserAgent(v.UserAgent), Viewer: printable(v.Viewer, maxText), FromPeer: v.FromPeer, Returns: v.Returns,
 		Repeats: v.Repeats, Continues: v.Continues && !s.Publish,
 	}
-	if s.Linked && s.Kind == "hls" {
+	if s.Linked && s.Kind.IsPolled() {
 		r.Permit = proxy.LinkPermit(s.Stream)
 	}
 	if s.Unclear != "" {

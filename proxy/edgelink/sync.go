@@ -61,7 +61,7 @@ func (s *syncer) question() syncQuestion {
 		if r := revocableOf(e.Grant()); r != (revocable{}) && !s.checked[r] {
 			grants[r] = true
 		}
-		if e.Request.Kind == "hls" || (e.IsPull() && e.Request.Protocol == lb.HTTP) {
+		if e.Request.Kind.IsPolled() || (e.IsPull() && e.Request.Protocol == lb.HTTP) {
 			watched[e.Request.Stream] = true
 		}
 	}

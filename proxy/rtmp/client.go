@@ -219,7 +219,7 @@ func (c *client) open(ctx context.Context, s *start) (proxy.Session, error) {
 	c.restrictPrelude(*s)
 	request := s.target.Request()
 	request.Protocol = lb.RTMP
-	request.Kind = "rtmp"
+	request.Kind = proxy.KindRTMP
 	request.Publish = s.publish
 	request.Client = c.addr
 	request.Connected = c.acceptedAt

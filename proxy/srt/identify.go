@@ -36,7 +36,7 @@ func identifyCaller(vhosts identify.VHosts, text string) (c identity, err error)
 	}
 	c.request = target.Request()
 	c.request.Protocol = lb.SRT
-	c.request.Kind = "srt"
+	c.request.Kind = proxy.KindSRT
 	c.request.Publish = id.Publish
 	c.request.FromPeer = hops != ""
 	if !hasPlainKeys(text) {

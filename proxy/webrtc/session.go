@@ -58,7 +58,7 @@ func (s *Server) serveOffer(w http.ResponseWriter, r *http.Request, c call) erro
 	}
 	request := o.target.Request()
 	request.Protocol = lb.RTC
-	request.Kind = relay.SessionKind(c.publish)
+	request.Kind = proxy.Kind(relay.SessionKind(c.publish))
 	request.Publish = c.publish
 	request.Client = o.client
 	request.Connected = arrived

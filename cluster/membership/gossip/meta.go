@@ -37,16 +37,6 @@ type Meta struct {
 	MediaHosts  Hosts  `json:"media_hosts,omitzero"`
 }
 
-// Hosts are the addresses of [Ports]; zero: the host of the cluster port.
-type Hosts struct{ RTMP, HTTP, API, SRT netip.Addr }
-
-func (h *Hosts) all() []*netip.Addr { return []*netip.Addr{&h.RTMP, &h.HTTP, &h.API, &h.SRT} }
-
-// Ports are a peer's media ports; 0 means not served.
-type Ports struct{ RTMP, HTTP, API, SRT uint16 }
-
-func (p *Ports) all() []*uint16 { return []*uint16{&p.RTMP, &p.HTTP, &p.API, &p.SRT} }
-
 // Length limits in bytes. A host name has at most 253 (RFC 1035 section 2.3.4).
 const (
 	maxName    = 128
@@ -80,6 +70,7 @@ var errMetaShort = errors.New("peer metadata is truncated")
 //	                       length in one byte or two, then the bytes
 //	ports of media         uvarint each, only where flagged
 //	hosts of media         length (0, 4 or 16) and bytes each, only where flagged
+//	further ports          see appendFurtherPorts
 func (m Meta) encode() ([]byte, error) {
 	if err := m.check(); err != nil {
 		return nil, err
@@ -108,15 +99,16 @@ func (m Meta) encode() ([]byte, error) {
 		b = wire.AppendBytes(b, text)
 	}
 	if flags&flagMedia != 0 {
-		for _, port := range m.Media.all() {
-			b = wire.AppendUints(b, uint64(*port))
+		for _, port := range m.Media[:fixedPorts] {
+			b = wire.AppendUints(b, uint64(port))
 		}
 	}
 	if flags&flagMediaHosts != 0 {
-		for _, host := range m.MediaHosts.all() {
+		for _, host := range m.MediaHosts[:fixedPorts] {
 			b = wire.AppendBytes(b, host.AsSlice())
 		}
 	}
+	b = m.appendFurtherPorts(b)
 	if len(b) > memberlist.MetaMaxSize {
 		return nil, fmt.Errorf("name and addresses of this peer take %d bytes; gossip carries %d", len(b), memberlist.MetaMaxSize)
 	}
@@ -151,15 +143,16 @@ func decodeMeta(b []byte) (Meta, error) {
 	m.Version = r.Text()
 	m.SystemAddr = r.Text()
 	if flags&flagMedia != 0 {
-		for _, port := range m.Media.all() {
-			*port = uint16(r.UpTo(math.MaxUint16))
+		for p := range fixedPorts {
+			m.Media[p] = uint16(r.UpTo(math.MaxUint16))
 		}
 	}
 	if flags&flagMediaHosts != 0 {
-		for _, host := range m.MediaHosts.all() {
-			*host, _ = netip.AddrFromSlice(r.Bytes())
+		for p := range fixedPorts {
+			m.MediaHosts[p], _ = netip.AddrFromSlice(r.Bytes())
 		}
 	}
+	m.readFurtherPorts(r)
 	if r.Failed {
 		return Meta{}, errMetaShort
 	}

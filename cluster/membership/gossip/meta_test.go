@@ -7,6 +7,8 @@ import (
 
 	"github.com/google/uuid"
 	"github.com/hashicorp/memberlist"
+
+	"srsx/fsm"
 )
 
 func sampleMeta() Meta {
@@ -23,7 +25,7 @@ func sampleMeta() Meta {
 		NonVoter:    true,
 		KeepsVisits: true,
 		Leaving:     true,
-		Media:       Ports{RTMP: 11935, HTTP: 18080, SRT: 20080},
+		Media:       Ports{fsm.RTMP: 11935, fsm.HTTP: 18080, fsm.SRT: 20080},
 	}
 }
 
@@ -33,7 +35,7 @@ func TestMetaRoundTrip(t *testing.T) {
 	newcomer.Media = Ports{}
 	elsewhere := sampleMeta()
 	elsewhere.SystemAddr = "[fd00::1]:12025"
-	elsewhere.MediaHosts = Hosts{HTTP: netip.MustParseAddr("fd00::2"), SRT: netip.MustParseAddr("10.0.0.2")}
+	elsewhere.MediaHosts = Hosts{fsm.HTTP: netip.MustParseAddr("fd00::2"), fsm.SRT: netip.MustParseAddr("10.0.0.2")}
 	for _, want := range []Meta{sampleMeta(), newcomer, elsewhere} {
 		b, err := want.encode()
 		if err != nil {
@@ -56,7 +58,7 @@ func TestLongestNamesFit(t *testing.T) {
 	m.Epoch = 1<<64 - 1
 	m.Commands = 1<<16 - 1
 	m.Expect = 1<<16 - 1
-	m.Media = Ports{RTMP: 1<<16 - 1, HTTP: 1<<16 - 1, API: 1<<16 - 1, SRT: 1<<16 - 1}
+	m.Media = Ports{fsm.RTMP: 1<<16 - 1, fsm.HTTP: 1<<16 - 1, fsm.API: 1<<16 - 1, fsm.SRT: 1<<16 - 1}
 	b, err := m.encode()
 	if err != nil {
 		t.Fatalf("encode = %v; want it to fit", err)

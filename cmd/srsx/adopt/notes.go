@@ -4,6 +4,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"srsx/lb"
 )
 
 // note is something that the peer does not take over.
@@ -52,7 +54,7 @@ func (p *plan) noteTheHost() {
 		p.note("Some variables of the server would undo the changes of its file.", "Change them before the switch. They are listed below, after those changes.")
 	}
 
-	for _, flag := range []string{"rtmp", "http", "api"} {
+	for _, flag := range lb.OverTCP.Names() {
 		if p.hasPlainPort[flag] && len(p.tlsPorts[flag]) > 0 {
 			p.danger("The peer also takes clients without TLS at "+strings.Join(p.tlsPorts[flag], ", ")+".",
 				"If other hosts cannot reach the plain port today, add "+flag+" to tls-only in the peer's file.")

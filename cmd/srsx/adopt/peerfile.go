@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"srsx/cmd/srsx/command"
+	"srsx/lb"
 	"srsx/proxy/inet"
 )
 
@@ -77,7 +78,7 @@ func (p *plan) peerFile() string {
 
 func (p *plan) listenerFields() (f fields) {
 	var tlsOnly []string
-	for _, flag := range []string{"rtmp", "http", "api", "rtc", "srt"} {
+	for _, flag := range lb.AnyTrait.Names() {
 		if len(p.listeners[flag]) == 0 {
 			f.add(flag, "off")
 			continue

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"srsx/lb"
 	"srsx/proxy/inet"
 	"srsx/proxy/inet/hostnet"
 )
@@ -16,7 +17,7 @@ import (
 // keepFamilies closes IPv6 where SRS had none. To SRS, a port alone means IPv4.
 func (s *srsPlanner) keepFamilies() error {
 	var flags []string
-	for _, flag := range []string{"rtmp", "http", "api", "srt"} {
+	for _, flag := range lb.HasURL.Names() {
 		all := s.taken[flag]
 		lacksIPv6 := func(a address) bool {
 			return a.host == "" && !slices.Contains(all, address{port: a.port, isIPv6: true})

@@ -257,7 +257,7 @@ func (a *agent) openRouter(tracer trace.Tracer) {
 	a.vhosts, _ = identify.NewVHosts(c.VHosts...) // validated
 	a.vhosts = a.vhosts.WithDialects(a.kinds)
 	a.policy = admission.NewPolicy(a.guard, a.hooks, a.vhosts, a.configs)
-	if c.Role != "edge" || c.Clustered() {
+	if !c.Role.IsEdge() || c.Clustered() {
 		a.shows = a.newShows()
 	}
 
@@ -270,7 +270,7 @@ func (a *agent) openRouter(tracer trace.Tracer) {
 		Log: a.log, Metrics: a.registry, PlaceTimeout: c.PlaceTimeout, Limits: limits, Admission: a.hooks, Hold: a.configs,
 		ProbeSRT: srt.Probe, CheckTimeout: a.process.CheckTimeout, Outcomes: a.outcomes, Shows: a.shows, Group: a.peers,
 		Tracer: tracer, Access: a.guard, ViewerID: a.viewerID(), PublishedElsewhere: a.publishedElsewhere,
-		PublisherGrace: c.PublisherGrace, CheckInterval: time.Second, PullsViaPeers: a.pullsViaPeers(), IsEdge: a.config.Role == "edge",
+		PublisherGrace: c.PublisherGrace, CheckInterval: time.Second, PullsViaPeers: a.pullsViaPeers(), IsEdge: a.config.Role.IsEdge(),
 		Channels: a.channels, IsChannel: a.channels.IsChannel, Uplink: &a.uplink, Upstream: a.upstreamGate(), LinksTo: a.linksTo, Remote: a.remoteShows(),
 		EvictElsewhere: a.evictElsewhere, BeforeDial: srs.NewNamer(a.kinds, &a.uplink).BeforeDial, ConfirmAddress: a.static.Confirm,
 		DropOrphan: a.dropOrphan, ServesAlone: c.ServeAlone, PublishersAt: a.publishersAt(), IsLogSilent: a.isLogSilent,

@@ -68,7 +68,7 @@ func (a *agent) newSite() *site.Site {
 
 	return &site.Site{
 		Settings: a.config, Listeners: a.listeners, Certs: a.certs, VHosts: a.vhosts, Guard: a.guard, Balancer: a.balancer, Edges: &a.board,
-		Book: address.Book{Balancer: a.balancer, ProfileOf: a.kinds.Of, Edge: a.config.Role != "proxy"}, Node: a.node,
+		Book: address.Book{Balancer: a.balancer, ProfileOf: a.kinds.Of, Edge: a.config.Role.Pulls()}, Node: a.node,
 		ClusterKey: backend.SigningKey(a.backend.Fleet, purpose, wayback.Key(backend.DeriveKey(a.localKey, purpose))), Link: a.link,
 	}
 }

@@ -40,7 +40,7 @@ func (a *agent) vitals() clusterpeer.Vitals {
 		sessions, _ = a.router.Counts()
 	}
 
-	return clusterpeer.Vitals{Streams: streams, Sessions: sessions, Insecure: len(a.securityWarnings()) > 0, Serves: a.config.Role}
+	return clusterpeer.Vitals{Streams: streams, Sessions: sessions, Insecure: len(a.securityWarnings()) > 0, Serves: string(a.config.Role)}
 }
 
 // isProxyOrPeer reports whether an address carries the traffic of many clients, which exempts it

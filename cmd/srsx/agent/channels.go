@@ -20,7 +20,7 @@ import (
 func (a *agent) newChannels() *control.Controller {
 	c := control.Config{
 		Group: a.peers, Store: a.store, Timing: assign.DefaultTiming(a.config.RaftMultiplier),
-		Reserve: a.config.Role == "edge", HasViewers: a.hasViewers, IsPublished: a.isPublished, IsGuarded: a.policy.IsGuarded,
+		Reserve: a.config.Role.IsEdge(), HasViewers: a.hasViewers, IsPublished: a.isPublished, IsGuarded: a.policy.IsGuarded,
 		OnReserved: func() { go a.endRivals() },
 		OnEvent:    func(e admin.ChannelEvent) { a.admin.AddChannelEvent(e) },
 		Metrics:    a.registry, Log: a.log, ServeAlone: a.config.ServeAlone,

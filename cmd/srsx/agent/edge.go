@@ -10,7 +10,7 @@ import (
 
 // startEdge starts an edge for one source. It returns nil for role proxy.
 func (a *agent) startEdge(ctx context.Context, protocol lb.Protocol, kind string, source edge.Source) *edge.Edge {
-	if a.config.Role == "proxy" {
+	if !a.config.Role.Pulls() {
 		return nil
 	}
 	e := edge.NewEdge(edge.Config{
@@ -30,4 +30,4 @@ func (a *agent) upstreamOpener() proxy.Opener {
 	return edge.NewVia(a.router, a.upstreams.List)
 }
 
-func (a *agent) pullsViaPeers() bool { return a.backend.Raft != nil && a.config.Role == "edge" }
+func (a *agent) pullsViaPeers() bool { return a.backend.Raft != nil && a.config.Role.IsEdge() }

@@ -15,7 +15,7 @@ func (a *agent) newLocator() *locate.Locator {
 		IsGuarded: func(s lb.Stream) bool { return a.configs.Held() != nil || a.policy.IsGuarded(s) },
 	}
 
-	if a.config.Role != "proxy" {
+	if a.config.Role.Pulls() {
 		gauge := &site.Gauge{Site: a.site.AsEdge(), Sessions: a.router.All, Current: a.current, Ready: a.ready, Origins: a.balancer.Origins}
 		c.Measure = func() lb.EdgeReport { return a.site.Complete(gauge.Measure()) }
 		c.IsPublic = a.config.PublicHost != ""

@@ -12,6 +12,7 @@ import (
 	"srsx/cmd/srsx/agent/host"
 	"srsx/cmd/srsx/handover"
 	"srsx/cmd/srsx/reconfig"
+	"srsx/lb"
 	"srsx/lb/local"
 	"srsx/proxy/transport/listen"
 )
@@ -76,7 +77,7 @@ func (a *agent) handOver(ctx context.Context, next *handover.Successor) error {
 		defer done()
 	}
 
-	a.listeners.CloseTCP(listen.StopAccepting, "rtmp", "http", "rtc")
+	a.listeners.CloseTCP(listen.StopAccepting, lb.CarriesMedia.Names()...)
 	a.backend.ResignLeadership(ctx)
 	a.channels.PrepareRestart(ctx)
 	a.router.SetBalancer(next.Balancer(a.balancer))

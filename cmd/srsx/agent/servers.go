@@ -36,7 +36,7 @@ func (a *agent) startServers(ctx context.Context) (err error) {
 	}
 	a.startSRT(ctx)
 	a.startAPIs(ctx, api)
-	if a.config.Role == "edge" {
+	if a.config.Role.IsEdge() {
 		a.tasks.Go(func() error { a.site.EnforceDeadline(ctx, a.router.Table); return nil })
 	}
 	a.isServing.Store(true)
@@ -141,7 +141,7 @@ func (a *agent) startHTTP(ctx context.Context, engine *relay.Engine, flvEdge *ed
 	if a.acme != nil {
 		cfg.Challenges = a.acme.Challenges()
 	}
-	if c.Role != "edge" { // an edge uses its upstream's HLS sequence numbers
+	if !c.Role.IsEdge() { // an edge uses its upstream's HLS sequence numbers
 		cfg.Group = a.peers
 	}
 	cfg.Edges = map[string]*edge.Edge{".flv": flvEdge, ".ts": a.startEdge(ctx, lb.HTTP, "ts", httpstream.NewSource(cfg))}
@@ -200,7 +200,7 @@ func (a *agent) startWebRTC(ctx context.Context) (err error) {
 	if a.config.Redirect {
 		cfg.Redirect = a.site.RedirectWHEP
 	}
-	if a.config.Role != "proxy" {
+	if a.config.Role.Pulls() {
 		cfg.Site = a.site.AsEdge()
 		cfg.Edge, err = webrtc.NewEdge(a.upstreamOpener())
 		if err != nil {

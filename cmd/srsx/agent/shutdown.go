@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"net"
+	"slices"
 	"syscall"
 	"time"
 
 	"srsx/cmd/srsx/backend"
+	"srsx/lb"
 	"srsx/lb/jobs"
 	"srsx/proxy"
 )
@@ -147,7 +149,7 @@ func (a *agent) shutdown(ctx, forced context.Context, how stopRequest) error {
 
 	// The ports close first: a client that cannot connect tries another peer, and one that is refused may not.
 	a.closing.Store(true)
-	a.listeners.CloseTCP(net.Listener.Close, "rtmp", "rtc")
+	a.listeners.CloseTCP(net.Listener.Close, slices.DeleteFunc(lb.CarriesMedia.Names(), lb.SpeaksHTTP.Includes)...)
 	a.rtmp.CloseIdle()
 
 	a.router.Close()

@@ -20,7 +20,10 @@ func (g *Raft) Upstreams() []edge.Peer {
 			continue
 		}
 
-		at := func(bound netip.Addr, port uint16) []string {
+		at := func(p lb.Protocol) []string {
+			bound := other.MediaHosts[p]
+			port := other.Media[p]
+
 			switch {
 			case port == 0, bound.IsLoopback() && !hostnet.Has(other.Gossip.Addr()):
 				return nil
@@ -31,14 +34,7 @@ func (g *Raft) Upstreams() []edge.Peer {
 			}
 		}
 
-		hosts := other.MediaHosts
-		ports := other.Media
-		peers = append(peers, edge.Peer{Name: other.Name, Endpoints: lb.Endpoints{
-			RTMP: at(hosts.RTMP, ports.RTMP),
-			HTTP: at(hosts.HTTP, ports.HTTP),
-			API:  at(hosts.API, ports.API),
-			SRT:  at(hosts.SRT, ports.SRT),
-		}})
+		peers = append(peers, edge.Peer{Name: other.Name, Endpoints: lb.EndpointsFrom(at)})
 	}
 
 	return peers

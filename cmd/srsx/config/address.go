@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"srsx/cluster/membership/gossip"
+	"srsx/lb"
 	"srsx/proxy/inet"
 	"srsx/proxy/inet/hostnet"
 )
@@ -51,6 +52,15 @@ func (c *Config) OwnAPI() Addresses {
 	return slices.DeleteFunc(slices.Clone(c.API), c.isShared)
 }
 
+// OwnAddresses returns those at which a protocol has a listener of its own.
+func (c *Config) OwnAddresses(p lb.Protocol) Addresses {
+	if p == lb.API {
+		return c.OwnAPI()
+	}
+
+	return c.AddressesOf(p)
+}
+
 // SharedPorts returns the ports at which -http also serves -api.
 func (c *Config) SharedPorts() (ports []uint16) {
 	for _, addr := range c.API {
@@ -68,7 +78,7 @@ func (c *Config) isShared(addr string) bool {
 
 // TrustedBy returns the proxies that may name a client at the listener of a flag.
 func (c *Config) TrustedBy(flag string) inet.Networks {
-	isSelectable := flag == "rtmp" || flag == "http" || flag == "api"
+	isSelectable := lb.OverTCP.Includes(flag)
 	if isSelectable && len(c.TrustedAt) > 0 && !slices.Contains(c.TrustedAt, flag) {
 		return nil
 	}
@@ -90,7 +100,7 @@ func parseListener(value string) (string, error) {
 		return "", nil
 	}
 	if strings.Contains(value, ",") {
-		return "", fmt.Errorf("%.64q is not a port, ip:port or off; only rtmp, http and api take several", value)
+		return "", fmt.Errorf("%.64q is not a port, ip:port or off; only %s take several", value, lb.OverTCP.List("and"))
 	}
 	host, port, err := net.SplitHostPort(value)
 	if err != nil {
@@ -170,14 +180,11 @@ func (c *Config) Sockets() (sockets []Socket) {
 			sockets = append(sockets, Socket{setting, network, addr})
 		}
 	}
-	addEach := func(setting string, listeners Addresses) {
-		for _, listener := range listeners {
-			add(setting, listener, "tcp")
+	for _, p := range lb.OverTCP.Protocols() {
+		for _, listener := range c.OwnAddresses(p) {
+			add("-"+p.String(), listener, "tcp")
 		}
 	}
-	addEach("-rtmp", c.RTMP)
-	addEach("-http", c.HTTP)
-	addEach("-api", c.OwnAPI())
 	add("-system-api", c.SystemAPI, "tcp")
 	add("-rtc", c.RTC, "udp", "tcp")
 	add("-srt", c.SRT, "udp")

@@ -18,6 +18,7 @@ import (
 	"srsx/fsm"
 	"srsx/lb"
 	"srsx/lb/locate"
+	"srsx/proxy"
 	"srsx/proxy/admin"
 	"srsx/proxy/admin/doctor"
 	"srsx/proxy/channel/control"
@@ -61,8 +62,8 @@ type Config struct {
 	Trusted     inet.Networks `flag:"trusted" env:"PROXY_TRUSTED" default:"127.0.0.0/8,::1" as:"proxies" help:"networks trusted to send PROXY protocol, X-Forwarded-For and F3 headers, or none"`
 	SystemAllow inet.Networks `flag:"system-allow" env:"PROXY_SYSTEM_ALLOW" as:"networks" reload:"true" help:"networks that may use the system API, besides this host (default: all)"`
 
-	TrustedAt []string `flag:"trusted-at" env:"PROXY_TRUSTED_AT" as:"subset rtmp http api" help:"which of the listeners rtmp, http and api believe -trusted (default: all)"`
-	IPv4Only  []string `flag:"ipv4-only" env:"PROXY_IPV4_ONLY" as:"subset rtmp http api srt" help:"listeners that open no IPv6 port: any of rtmp, http, api and srt"`
+	TrustedAt []string `flag:"trusted-at" env:"PROXY_TRUSTED_AT" as:"tcp-flags" help:"which of the listeners rtmp, http and api believe -trusted (default: all)"`
+	IPv4Only  []string `flag:"ipv4-only" env:"PROXY_IPV4_ONLY" as:"url-flags" help:"listeners that open no IPv6 port: any of rtmp, http, api and srt"`
 
 	ChannelAllow Reach    `flag:"channel-allow" env:"PROXY_CHANNEL_ALLOW" default:"public" as:"reach" reload:"true" help:"networks allowed for the inputs and outputs of shared channels; public: the internet, without this host; none: no network"`
 	ChannelDirs  []string `flag:"channel-dirs" env:"PROXY_CHANNEL_DIRS" as:"files" reload:"true" help:"folders whose files shared channels may play (default: none)"`
@@ -113,14 +114,14 @@ type Config struct {
 	BackendRTC     string `env:"PROXY_DEFAULT_BACKEND_RTC" as:"address" reload:"true" help:"its WebRTC endpoint, or off (default: 8000, unless RTMP is set)"`
 	BackendSRT     string `env:"PROXY_DEFAULT_BACKEND_SRT" as:"address" reload:"true" help:"its SRT endpoint, or off (default: 10080, unless RTMP is set)"`
 
-	Role          string        `flag:"role" env:"PROXY_ROLE" default:"proxy" as:"enum proxy edge both" help:"proxy: relay each client; edge: pull each stream once from -upstream for all viewers; both: pull it once from its origin"`
-	Upstream      []string      `flag:"upstream" env:"PROXY_UPSTREAM" as:"hosts" help:"comma-separated peers to pull from; tls://HOST encrypts the link, and HOST?http=443&api=8443 names other ports"`
-	UpstreamToken string        `flag:"upstream-token" env:"PROXY_UPSTREAM_TOKEN" as:"secret" help:"token with the role edge at -upstream, whose rules, keys and hooks then decide on this edge's clients"`
-	UpstreamCA    string        `flag:"upstream-ca" env:"PROXY_UPSTREAM_CA" reload:"true" help:"CA certificates (PEM) to trust for a tls:// upstream, and for origins with tls: true (default: the system's)"`
-	UpstreamQuery string        `flag:"upstream-query" env:"PROXY_UPSTREAM_QUERY" as:"secret" help:"query that an edge or a channel sends upstream, such as token=abc; viewer: the first viewer's query"`
-	EdgeCache     int64         `flag:"edge-cache" env:"PROXY_EDGE_CACHE" as:"size" help:"size of the HLS cache, such as 1GB; off: every request reaches the origin (default: 256MB, off for role proxy)"`
-	EdgeCacheDir  string        `flag:"edge-cache-dir" env:"PROXY_EDGE_CACHE_DIR" help:"directory for cached HLS segments (default: memory)"`
-	EdgeMerge     time.Duration `flag:"edge-merge" env:"PROXY_EDGE_MERGE" default:"63ms" help:"how long an edge batches media for viewers; 0: lowest latency, 350ms: least CPU"`
+	Role          proxy.PeerRole `flag:"role" env:"PROXY_ROLE" default:"proxy" as:"enum proxy edge both" help:"proxy: relay each client; edge: pull each stream once from -upstream for all viewers; both: pull it once from its origin"`
+	Upstream      []string       `flag:"upstream" env:"PROXY_UPSTREAM" as:"hosts" help:"comma-separated peers to pull from; tls://HOST encrypts the link, and HOST?http=443&api=8443 names other ports"`
+	UpstreamToken string         `flag:"upstream-token" env:"PROXY_UPSTREAM_TOKEN" as:"secret" help:"token with the role edge at -upstream, whose rules, keys and hooks then decide on this edge's clients"`
+	UpstreamCA    string         `flag:"upstream-ca" env:"PROXY_UPSTREAM_CA" reload:"true" help:"CA certificates (PEM) to trust for a tls:// upstream, and for origins with tls: true (default: the system's)"`
+	UpstreamQuery string         `flag:"upstream-query" env:"PROXY_UPSTREAM_QUERY" as:"secret" help:"query that an edge or a channel sends upstream, such as token=abc; viewer: the first viewer's query"`
+	EdgeCache     int64          `flag:"edge-cache" env:"PROXY_EDGE_CACHE" as:"size" help:"size of the HLS cache, such as 1GB; off: every request reaches the origin (default: 256MB, off for role proxy)"`
+	EdgeCacheDir  string         `flag:"edge-cache-dir" env:"PROXY_EDGE_CACHE_DIR" help:"directory for cached HLS segments (default: memory)"`
+	EdgeMerge     time.Duration  `flag:"edge-merge" env:"PROXY_EDGE_MERGE" default:"63ms" help:"how long an edge batches media for viewers; 0: lowest latency, 350ms: least CPU"`
 
 	PublicHost  string   `flag:"public-host" env:"PROXY_PUBLIC_HOST" as:"host" help:"name or address at which viewers reach this peer; only an edge that has one is sent viewers"`
 	PublicPorts []string `flag:"public-ports" env:"PROXY_PUBLIC_PORTS" help:"ports at -public-host that differ from the listeners', such as http=443+tls,rtmp=1935"`
@@ -138,7 +139,7 @@ type Config struct {
 
 	Certs       []string `flag:"cert" env:"PROXY_CERT" as:"files" help:"certificate chains (PEM) for clients, chosen by SNI; adds TLS to the ports of -rtmp, -http, -api and -system-api"`
 	CertKeys    []string `flag:"cert-key" env:"PROXY_CERT_KEY" as:"files" help:"keys (PEM) for -cert, in the same order (default: in the same files)"`
-	TLSOnly     []string `flag:"tls-only" env:"PROXY_TLS_ONLY" as:"subset rtmp http api system-api" help:"listeners that refuse clients without TLS: any of rtmp, http, api and system-api"`
+	TLSOnly     []string `flag:"tls-only" env:"PROXY_TLS_ONLY" as:"tcp-flags system-api" help:"listeners that refuse clients without TLS: any of rtmp, http, api and system-api"`
 	HTTP2       bool     `flag:"http2" env:"PROXY_HTTP2" default:"false" help:"offer HTTP/2 to TLS clients of -http, so that a page can have more than six players; costs more CPU time"`
 	NoKernelTLS bool     `flag:"no-kernel-tls" env:"PROXY_NO_KERNEL_TLS" default:"false" hidden:"true" help:"has no effect; accepted for earlier releases, which let the kernel encrypt"`
 	ACME        []string `flag:"acme" env:"PROXY_ACME" as:"domains" help:"domains to get certificates for by ACME; the CA must reach -http at port 80, or a TLS listener at 443"`
@@ -223,14 +224,14 @@ func (c *Config) Candidates() []string {
 // CacheSize returns the size of the HLS cache in bytes, or 0 for no cache.
 func (c *Config) CacheSize() int64 {
 	const edgeDefault = 256 << 20 // bytes
-	if c.EdgeCache == 0 && c.Role != "proxy" {
+	if c.EdgeCache == 0 && c.Role.Pulls() {
 		return edgeDefault
 	}
 	return max(c.EdgeCache, 0)
 }
 
 // IsEdgeWithToken reports whether upstream decides on this peer's clients.
-func (c *Config) IsEdgeWithToken() bool { return c.Role == "edge" && c.UpstreamToken != "" }
+func (c *Config) IsEdgeWithToken() bool { return c.Role.IsEdge() && c.UpstreamToken != "" }
 
 // Access returns the access rules of the system API for a peer with these host names.
 func (c *Config) Access(hosts ...string) admin.Access {
@@ -280,7 +281,19 @@ func (c *Config) HostNeeds() doctor.Needs {
 
 // Listeners returns the first address of each listener for clients, by flag. Empty means off.
 func (c *Config) Listeners() map[string]string {
-	return map[string]string{"rtmp": c.RTMP.First(), "http": c.HTTP.First(), "api": c.API.First(), "rtc": c.RTC, "srt": c.SRT, "system-api": c.SystemAPI}
+	first := map[string]string{"system-api": c.SystemAPI}
+	for _, p := range lb.AnyTrait.Protocols() {
+		first[p.String()] = c.AddressesOf(p).First()
+	}
+
+	return first
+}
+
+// AddressesOf returns the setting of a protocol's listener.
+func (c *Config) AddressesOf(p lb.Protocol) Addresses {
+	return [lb.ProtocolCount]Addresses{
+		lb.RTMP: c.RTMP, lb.HTTP: c.HTTP, lb.API: c.API, lb.SRT: strings.Fields(c.SRT), lb.RTC: strings.Fields(c.RTC),
+	}[p]
 }
 
 // Redacted returns the configuration as JSON, without secrets. started is as for [Config.EffectiveSettings].

@@ -99,7 +99,7 @@ func fill[T Config | Client](into *T, src Source, dotenv, file map[string]given)
 		if err != nil {
 			return nil, v.wrap(err)
 		}
-		reflect.ValueOf(into).Elem().FieldByIndex(s.field.Index).Set(reflect.ValueOf(value))
+		reflect.ValueOf(into).Elem().FieldByIndex(s.field.Index).Set(reflect.ValueOf(value).Convert(s.field.Type))
 		values[s.name()] = v
 	}
 	return values, nil

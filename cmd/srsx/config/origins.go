@@ -37,7 +37,7 @@ type Origin struct {
 	TcURLPort uint16 `yaml:"tcurl_port"`
 	// Kind names the product, if the peer cannot or should not detect it.
 	Kind string `yaml:"kind"`
-	// TLS encrypts its RTMP, HTTP and API endpoints.
+	// TLS encrypts its endpoints over TCP.
 	TLS bool `yaml:"tls" json:",omitempty"`
 	// ClientHeader sends the client's address in an F3 header before RTMP.
 	ClientHeader bool `yaml:"client_header"`
@@ -50,9 +50,11 @@ type Origin struct {
 	WHEP string `yaml:"whep"`
 }
 
-func (o Origin) isStatic() bool {
-	return len(o.RTMP)+len(o.HTTP)+len(o.API)+len(o.SRT)+len(o.RTC) > 0
+func (o Origin) endpoints() lb.Endpoints {
+	return lb.Endpoints{RTMP: o.RTMP, HTTP: o.HTTP, API: o.API, SRT: o.SRT, RTC: o.RTC}
 }
+
+func (o Origin) isStatic() bool { return o.endpoints().Protocols() != 0 }
 
 // What is missing if [Origin.LacksPorts], and what to do.
 const (
@@ -115,6 +117,9 @@ func (o Origin) check() error {
 	}
 	if o.isStatic() && o.Ports != (registration.Ports{}) {
 		return errors.New("ports: is for an origin that sends heartbeats; remove it, or the lists of endpoints")
+	}
+	if bare := (lb.Origin{Labels: o.Labels}); bare.Unpacked().Endpoints.Protocols() != 0 {
+		return errors.New("labels: the form srsx:PROTOCOL=ADDRESS is reserved; give the endpoint under its own key")
 	}
 	if _, err := detect.Named(o.Kind); err != nil {
 		return fmt.Errorf("kind: %w", err)

@@ -2,7 +2,6 @@ package config
 
 import (
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -26,9 +25,9 @@ func parsePublicPort(entry string) (listener string, port lb.EdgePort, err error
 	text, hasTLS := strings.CutSuffix(text, "+tls")
 	number, err := strconv.ParseUint(text, 10, 16)
 
-	isListener := slices.Contains([]string{"rtmp", "http", "api"}, listener) || (listener == "srt" && !hasTLS)
+	isListener := lb.OverTCP.Includes(listener) || (lb.HasURL.Includes(listener) && !hasTLS)
 	if err != nil || number == 0 || !isListener {
-		return "", port, fmt.Errorf("%q: want srt=PORT, or rtmp, http or api with =PORT or =PORT+tls", entry)
+		return "", port, fmt.Errorf("%q: want srt=PORT, or %s with =PORT or =PORT+tls", entry, lb.OverTCP.List("or"))
 	}
 
 	return listener, lb.EdgePort{Number: uint16(number), TLS: hasTLS}, nil
@@ -49,7 +48,7 @@ func (c *Config) checkPublic() error {
 		return fmt.Errorf("public-host: %w; ports go into -public-ports", err)
 	}
 
-	if c.Role == "edge" && !c.Clustered() && c.LB != "redis" && c.UpstreamToken == "" {
+	if c.Role.IsEdge() && !c.Clustered() && c.LB != "redis" && c.UpstreamToken == "" {
 		c.Warnings = append(c.Warnings, "public-host: without -upstream-token, upstream does not know this edge and sends it no viewers")
 	}
 

@@ -25,8 +25,7 @@ func (c *Config) resolveStaticOrigins() error {
 		}
 		err := c.addStatic(rules, registration.Heartbeat{
 			IP: o.Address, Server: o.ID, Service: "static", PID: "0", DeviceID: o.ID,
-			RTMP: o.RTMP, HTTP: o.HTTP, API: o.API, SRT: o.SRT, RTC: o.RTC,
-		}, o.TLS)
+		}.WithEndpoints(o.endpoints()), o.TLS)
 		if err != nil {
 			return o.wrap(i, err)
 		}

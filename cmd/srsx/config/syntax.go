@@ -13,6 +13,7 @@ import (
 
 	"srsx/cluster/textfile"
 	"srsx/cluster/transport/keyring"
+	"srsx/lb"
 	"srsx/proxy/inet"
 	"srsx/proxy/srt"
 	"srsx/proxy/transport/certs"
@@ -51,7 +52,8 @@ func syntaxOf(tag string) syntax {
 
 		"[]string":   {parse: listOf(acceptAny), allowEmpty: true},
 		"files":      {parse: parseFiles, allowEmpty: true},
-		"subset":     {parse: anyCase(listOf(oneOf(args))), allowEmpty: true},
+		"tcp-flags":  flagsOf(lb.OverTCP, args),
+		"url-flags":  flagsOf(lb.HasURL, args),
 		"hosts":      {parse: listOf(CheckUpstream), allowEmpty: true},
 		"domains":    {parse: listOf(certs.CheckName), allowEmpty: true},
 		"candidates": {parse: listOf(checkCandidate), allowEmpty: true},
@@ -67,6 +69,13 @@ func syntaxOf(tag string) syntax {
 		"timeout":       {parse: typed(parseTimeout)},
 		"slog.Level":    {parse: anyCase(parseLevel)},
 	}[name]
+}
+
+// flagsOf is a list that may name the listeners with a trait, and some others.
+func flagsOf(trait lb.Trait, others string) syntax {
+	choices := strings.Join(append(trait.Names(), others), " ")
+
+	return syntax{parse: anyCase(listOf(oneOf(choices))), allowEmpty: true}
 }
 
 func typed[T any](parse func(string) (T, error)) func(string) (any, error) {

@@ -52,15 +52,14 @@ func (o Origin) checkTLS() error {
 // encrypted returns the endpoints of a link with TLS. WebRTC encrypts its media itself. SRT is left
 // out, because not even a passphrase covers its stream id.
 func encrypted(plain lb.Endpoints) lb.Endpoints {
-	withTLS := func(addrs []string) (endpoints []string) {
-		for _, addr := range addrs {
-			endpoints = append(endpoints, uplink.WithTLS(addr))
+	secure := lb.Endpoints{RTC: plain.RTC}
+	for _, p := range lb.OverTCP.Protocols() {
+		for _, addr := range plain.Of(p) {
+			secure = secure.With(p, append(secure.Of(p), uplink.WithTLS(addr)))
 		}
-
-		return endpoints
 	}
 
-	return lb.Endpoints{RTMP: withTLS(plain.RTMP), HTTP: withTLS(plain.HTTP), API: withTLS(plain.API), RTC: plain.RTC}
+	return secure
 }
 
 func (c *Config) resolveUpstreamCA() error {

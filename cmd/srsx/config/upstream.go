@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"srsx/lb"
 	"srsx/proxy/origin/registration"
 )
 
@@ -17,7 +18,14 @@ type UpstreamPeer struct {
 }
 
 func defaultUpstreamPorts() map[string]uint16 {
-	return map[string]uint16{"rtmp": 11935, "http": 18080, "api": 11985, "srt": 20080, "rtc": 18000}
+	ports := make(map[string]uint16)
+	for _, s := range Settings[Config]() {
+		if lb.AnyTrait.Includes(s.Flag) {
+			ports[s.Flag] = portOf(":" + s.Default)
+		}
+	}
+
+	return ports
 }
 
 // CheckUpstream checks one entry of -upstream.
@@ -45,7 +53,7 @@ func parseUpstream(text string) (u UpstreamPeer, _ error) {
 		port, err := strconv.ParseUint(number, 10, 16)
 		_, isListener := u.Ports[flag]
 		if err != nil || !isListener {
-			return u, fmt.Errorf("%.64q: want rtmp, http, api, srt or rtc with =PORT", pair)
+			return u, fmt.Errorf("%.64q: want %s with =PORT", pair, lb.AnyTrait.List("or"))
 		}
 
 		u.Ports[flag] = uint16(port)
@@ -73,7 +81,8 @@ func (u UpstreamPeer) String() string {
 
 // heartbeat describes the peer as an origin, which it is to an edge.
 func (u UpstreamPeer) heartbeat() registration.Heartbeat {
-	port := func(flag string) []string {
+	port := func(p lb.Protocol) []string {
+		flag := p.String()
 		if u.Ports[flag] == 0 {
 			return nil
 		}
@@ -86,8 +95,5 @@ func (u UpstreamPeer) heartbeat() registration.Heartbeat {
 		id = fmt.Sprintf("%s-%d", id, api)
 	}
 
-	return registration.Heartbeat{
-		IP: u.Host, Server: id, Service: "upstream", PID: "0",
-		RTMP: port("rtmp"), HTTP: port("http"), API: port("api"), SRT: port("srt"), RTC: port("rtc"),
-	}
+	return registration.Heartbeat{IP: u.Host, Server: id, Service: "upstream", PID: "0"}.WithEndpoints(lb.EndpointsFrom(port))
 }

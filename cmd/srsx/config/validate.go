@@ -77,7 +77,7 @@ func (c *Config) checkCombinations() error {
 		return errors.New("tls-ca, tls-cert and tls-key must be set together")
 	case c.ClusterName == "":
 		return errors.New("cluster-name is empty")
-	case c.Role == "edge" && !hasUpstream && !c.Clustered():
+	case c.Role.IsEdge() && !hasUpstream && !c.Clustered():
 		return errors.New("role edge needs upstream, or a cluster to join; role both pulls from origins that register")
 	}
 	return c.checkUpstreamToken()
@@ -87,10 +87,10 @@ func (c *Config) checkUpstreamToken() error {
 	switch {
 	case c.UpstreamToken == "":
 		return nil
-	case c.Role == "proxy" && len(c.Upstream) == 0: // proxies and edges may share an environment
+	case !c.Role.Pulls() && len(c.Upstream) == 0: // proxies and edges may share an environment
 		c.warn("upstream-token has no effect without -role edge")
 		return nil
-	case c.Role != "edge":
+	case !c.Role.IsEdge():
 		return errors.New("upstream-token needs -role edge")
 	case c.Clustered() || c.LB == "redis":
 		return errors.New("upstream-token is for an edge outside the cluster: remove it, or the settings of the cluster or Redis")

@@ -12,6 +12,7 @@ import (
 	"srsx/cluster/transport/keyring"
 	"srsx/cmd/srsx/command"
 	"srsx/cmd/srsx/config"
+	"srsx/proxy"
 )
 
 func (b builder) clusterCommands() []*cli.Command {
@@ -72,7 +73,7 @@ func listMembers(ctx context.Context, c call) error {
 
 	var edges []string
 	for _, m := range members.rows {
-		if m["serves"] == "edge" {
+		if m["serves"] == string(proxy.RoleEdge) {
 			edges = append(edges, m.text("name"))
 		}
 	}

@@ -14,6 +14,7 @@ import (
 
 	"srsx/cmd/srsx/command"
 	"srsx/cmd/srsx/config"
+	"srsx/lb"
 	"srsx/proxy/admin"
 )
 
@@ -146,7 +147,7 @@ func (c call) candidates(ctx context.Context, l partialLine) ([]string, error) {
 	case "-format":
 		return command.Formats(), nil
 	case "-protocol":
-		return []string{"rtmp", "http", "api", "srt", "rtc"}, nil
+		return lb.AnyTrait.Names(), nil
 	default:
 		return nil, errFiles
 	}

@@ -15,6 +15,7 @@ import (
 
 	"srsx/cmd/srsx/command"
 	"srsx/cmd/srsx/config"
+	"srsx/proxy"
 	"srsx/proxy/admin"
 	"srsx/proxy/session/streamkey"
 )
@@ -87,7 +88,7 @@ func describeAddresses(addresses []admin.Address) (lines []string) {
 
 	for _, a := range addresses {
 		lines = append(lines, fmt.Sprintf(layout, strings.ToUpper(a.Kind), a.URL))
-		if a.Kind == "srt" && strings.HasSuffix(a.URL, ",m=request") {
+		if a.Kind == string(proxy.KindSRT) && strings.HasSuffix(a.URL, ",m=request") {
 			lines = append(lines, fmt.Sprintf(layout, "VLC by SRT", strings.Replace(a.URL, "#", "%23", 1)))
 		}
 	}

@@ -61,7 +61,7 @@ func inspectOrigin(ctx context.Context, c call) error {
 		yesNo("moving"), yesNo("only_movable"), field("found"),
 		within("labels", "", "labels"), within("cpu %", "load", "CPUPercent"), within("host cpu %", "load", "HostCPUPercent"),
 		within("connections", "load", "Connections"))
-	for p := lb.RTMP; p <= lb.RTC; p++ {
+	for _, p := range lb.AnyTrait.Protocols() {
 		short = append(short, within(p.String(), "endpoints", p.String()))
 	}
 	return c.printObject(ctx, c.originPath(), short)

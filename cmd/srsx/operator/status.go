@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/proxy"
 	"srsx/proxy/admin"
 	"srsx/proxy/admin/doctor"
 	"srsx/proxy/session/outcome"
@@ -151,7 +152,7 @@ func (src *statusSources) summarize() *status {
 		Level:      doctor.OK,
 		Peers:      src.countPeers(),
 		Unknown:    make(map[string]string),
-		isLoneEdge: len(members) == 1 && members[0].Serves == "edge" && members[0].Leader,
+		isLoneEdge: len(members) == 1 && proxy.PeerRole(members[0].Serves).IsEdge() && members[0].Leader,
 	}
 
 	isKnown := func(part string, err error) bool {

@@ -24,7 +24,7 @@ func (b builder) placementCommand() *cli.Command {
 			&cli.StringFlag{Name: "prefix", Usage: "only streams with this prefix, with or without the vhost"}, startFlag(), countFlag()),
 		alias("get", b.command("inspect STREAM", "show which origin has a stream", onPath(placementPath, getPlacement), consistent)),
 		b.command("explain STREAM", "show how an origin is chosen for a stream", onPath(placementPath, explain),
-			&cli.StringFlag{Name: "protocol", Value: "rtmp", Usage: "rtmp, http, api, srt or rtc"}),
+			&cli.StringFlag{Name: "protocol", Value: "rtmp", Usage: lb.AnyTrait.List("or")}),
 		b.command("move STREAM", "place a stream on another origin while it plays", onPath(placementPath, move),
 			&cli.StringFlag{Name: "to", Usage: "device_id or id of the origin"}, yesFlag()),
 		b.destructive("forget STREAM", "remove a placement and end its sessions",

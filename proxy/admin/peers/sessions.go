@@ -52,7 +52,7 @@ type Session struct {
 
 func viewSession(i sessions.Info) Session {
 	return Session{
-		ID: strconv.FormatUint(i.ID, 10), Stream: i.Stream.String(), Origin: i.Origin, Kind: i.Kind, Publish: i.Publish,
+		ID: strconv.FormatUint(i.ID, 10), Stream: i.Stream.String(), Origin: i.Origin, Kind: string(i.Kind), Publish: i.Publish,
 		Client: i.Client, Started: i.Started, BytesIn: i.BytesIn, BytesOut: i.BytesOut,
 		AdmittedBy: i.Grant.By, KeyID: i.Grant.KeyID, FromPeer: i.FromPeer, WhyRelayed: i.WhyRelayed,
 	}
@@ -95,7 +95,7 @@ func (g *Group) OpenSessions(ctx context.Context, of lb.Stream) []sessions.Info 
 
 func infosOf(listed []Session) (open []sessions.Info) {
 	for _, s := range listed {
-		info := sessions.Info{Kind: s.Kind, Publish: s.Publish, Client: s.Client}
+		info := sessions.Info{Kind: proxy.Kind(s.Kind), Publish: s.Publish, Client: s.Client}
 		info.ID, _ = strconv.ParseUint(s.ID, 10, 64) // viewSession has written these
 		info.Stream, _ = lb.ParseStream(s.Stream)
 		info.Grant.By = s.AdmittedBy

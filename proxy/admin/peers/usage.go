@@ -40,7 +40,7 @@ func (o Own) usage(q selection) usageAnswer {
 
 		u := fixed[name]
 		if e.Request.Publish {
-			u.FixedPublisher = e.Request.Kind
+			u.FixedPublisher = string(e.Request.Kind)
 		} else {
 			u.FixedPlayers++
 		}

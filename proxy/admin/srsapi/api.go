@@ -31,7 +31,7 @@ type Sessions interface {
 type Config struct {
 	Origins  func() []lb.OriginStatus
 	Sessions Sessions
-	Role     string // edge and both list their own viewers
+	Role     proxy.PeerRole // edge and both list their own viewers
 	Version  string
 	Features func() []string // see [Versions]
 

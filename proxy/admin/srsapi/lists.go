@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/proxy"
 	"srsx/proxy/admin/jsonapi"
 	"srsx/proxy/origin/srs"
 	"srsx/proxy/session/sessions"
@@ -46,9 +47,9 @@ func (a *API) list(r *http.Request, name string) (object, error) {
 // entries returns at least the first count entries of a list.
 func (a *API) entries(r *http.Request, name string, count int) ([]object, []originAnswer) {
 	switch a.config.Role {
-	case "edge":
+	case proxy.RoleEdge:
 		return a.edgeEntries(r, name), nil
-	case "both":
+	case proxy.RoleBoth:
 		return a.entriesWithViewers(r, name)
 	default:
 		return a.originEntries(r, name, count)
@@ -96,7 +97,7 @@ func (a *API) entry(r *http.Request, list string) (object, error) {
 	id := r.PathValue("id")
 	name := strings.TrimSuffix(list, "s")
 	var entries []object
-	if a.config.Role == "edge" || a.config.Role == "both" {
+	if a.config.Role.Pulls() {
 		entries, _ = a.entries(r, list, allEntries)
 	}
 	if list == "clients" { // hooks name a client by its session

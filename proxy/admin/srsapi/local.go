@@ -17,7 +17,7 @@ import (
 // of an edge. Numbers are float64, as in the origins' decoded lists. Rates are averages since a session
 // started.
 
-func isPull(e *sessions.Entry) bool { return e.Request.Kind == "pull" }
+func isPull(e *sessions.Entry) bool { return e.Request.Kind == proxy.KindPull }
 
 // localSessions returns some of this peer's sessions, the oldest first.
 func (a *API) localSessions(keep func(*sessions.Entry) bool) []*sessions.Entry {
@@ -44,17 +44,16 @@ func (a *API) localClients(keep func(*sessions.Entry) bool) []object {
 }
 
 func clientType(r proxy.Request) string {
-	switch r.Kind {
-	case "whip", "whep":
+	switch {
+	case r.Kind.IsNegotiated():
 		return "rtc-" + r.Direction()
-	case "ts", "mp3", "aac":
+	case r.Kind.Listener() == lb.HTTP && !r.Kind.IsPolled():
 		return "flv-play"
-	case "rtmp":
-		if r.Publish {
-			return "fmle-publish"
-		}
+	case r.Kind == proxy.KindRTMP && r.Publish:
+		return "fmle-publish"
+	default:
+		return string(r.Kind) + "-" + r.Direction()
 	}
-	return r.Kind + "-" + r.Direction()
 }
 
 func trafficOf(e *sessions.Entry) object {

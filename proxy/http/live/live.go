@@ -50,7 +50,7 @@ func (s *Server) Serve(w *http1.Writer, r *http1.Request, originQuery string) {
 	}
 	request := target.Request()
 	request.Protocol = lb.HTTP
-	request.Kind = strings.TrimPrefix(target.Ext, ".")
+	request.Kind = proxy.Kind(strings.TrimPrefix(target.Ext, "."))
 	request.Client = r.Client
 	request.Page = r.Referer()
 	request.UserAgent = proxy.NewUserAgent(r.UserAgent())

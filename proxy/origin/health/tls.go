@@ -17,10 +17,10 @@ const rtmpVersion = 3
 // checkEncrypted is Check for an origin with TLS. Each port may have a certificate of its own. It asks
 // them all at once, because the handshakes would add up to a probe's timeout on a long line.
 func (c Checker) checkEncrypted(ctx context.Context, o lb.Origin) error {
-	var failures [lb.API + 1]error
+	var failures [lb.ProtocolCount]error
 	var checks sync.WaitGroup
 
-	for _, port := range []lb.Protocol{lb.RTMP, lb.HTTP, lb.API} {
+	for _, port := range (lb.OverTCP | lb.IsStandard).Protocols() {
 		checks.Go(func() {
 			if err := c.checkEncryptedPort(ctx, o, port); err != nil {
 				failures[port] = fmt.Errorf("probe %s port: %w", port, err)

@@ -31,6 +31,24 @@ type Heartbeat struct {
 	Summaries loadReport     `json:"summaries"`
 }
 
+func (b *Heartbeat) lists() [lb.ProtocolCount]*[]string {
+	return [...]*[]string{lb.RTMP: &b.RTMP, lb.HTTP: &b.HTTP, lb.API: &b.API, lb.SRT: &b.SRT, lb.RTC: &b.RTC}
+}
+
+// endpoints returns them as they were sent.
+func (b Heartbeat) endpoints() lb.Endpoints {
+	return lb.EndpointsFrom(func(p lb.Protocol) []string { return *b.lists()[p] })
+}
+
+// WithEndpoints returns the heartbeat with other endpoints, which may lack their hosts.
+func (b Heartbeat) WithEndpoints(e lb.Endpoints) Heartbeat {
+	for p, list := range b.lists() {
+		*list = e.Of(lb.Protocol(p))
+	}
+
+	return b
+}
+
 // Name returns the device id or else the server id, in a form that is safe to log.
 func (b Heartbeat) Name() string { return Printable(cmp.Or(b.DeviceID, b.Server)) }
 

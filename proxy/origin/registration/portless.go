@@ -41,7 +41,7 @@ func (p Ports) apply(b Heartbeat) Heartbeat {
 }
 
 func (b Heartbeat) lacksPorts() bool {
-	return b.IP != "" && b.RTMP == nil && len(b.HTTP)+len(b.API)+len(b.SRT)+len(b.RTC) == 0
+	return b.IP != "" && b.RTMP == nil && b.endpoints().Protocols() == 0
 }
 
 const setPorts = "enable its http_api and set heartbeat { ports on; }; before SRS 5.0.215 and 6.0.156, " +

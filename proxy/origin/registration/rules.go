@@ -94,29 +94,37 @@ func (o Rules) complete(b Heartbeat, host string) (lb.Registration, error) {
 	if over.Weight != nil {
 		origin.Weight = *over.Weight
 	}
-	for _, list := range []struct {
-		name, scheme string
-		in           []string
-		out          *[]string
-	}{
-		{"rtmp", "", b.RTMP, &origin.Endpoints.RTMP},
-		{"http", "", b.HTTP, &origin.Endpoints.HTTP},
-		{"api", "", b.API, &origin.Endpoints.API},
-		{"srt", "udp", b.SRT, &origin.Endpoints.SRT},
-		{"rtc", "udp", b.RTC, &origin.Endpoints.RTC},
-	} {
-		if len(list.in) > maxEndpoints {
-			return lb.Registration{}, badField(list.name, fmt.Sprintf("has more than %d endpoints", maxEndpoints))
+	for _, p := range lb.AnyTrait.Protocols() {
+		endpoints, err := b.completeEndpoints(p, host)
+		if err != nil {
+			return lb.Registration{}, badField(p.String(), err.Error())
 		}
-		for _, text := range list.in {
-			endpoint, err := parseEndpoint(text, b.IP, host, list.scheme)
-			if err != nil {
-				return lb.Registration{}, badField(list.name, err.Error())
-			}
-			*list.out = append(*list.out, endpoint)
-		}
+		origin.Endpoints = origin.Endpoints.With(p, endpoints)
 	}
 	return lb.Registration{Origin: origin, Load: b.Summaries.load}, nil
+}
+
+func (b Heartbeat) completeEndpoints(p lb.Protocol, host string) (endpoints []string, _ error) {
+	sent := b.endpoints().Of(p)
+	if len(sent) > maxEndpoints {
+		return nil, fmt.Errorf("has more than %d endpoints", maxEndpoints)
+	}
+
+	var scheme string
+	if p.Has(lb.OverUDP) {
+		scheme = "udp"
+	}
+
+	for _, text := range sent {
+		endpoint, err := parseEndpoint(text, b.IP, host, scheme)
+		if err != nil {
+			return nil, err
+		}
+
+		endpoints = append(endpoints, endpoint)
+	}
+
+	return endpoints, nil
 }
 
 const setAddress = "set its address under origins in the configuration file"
@@ -164,7 +172,7 @@ func (o Rules) admitHost(field, host string, caller Caller, own string) error {
 func (o Rules) CheckNotSelf(origin lb.Origin) error {
 	for _, e := range endpointsOf(origin) {
 		listeners := o.Own
-		if e.field == lb.SRT.String() || e.field == lb.RTC.String() {
+		if lb.OverUDP.Includes(e.field) {
 			listeners = o.OwnUDP
 		}
 		if o.isOwn(listeners, e.host, e.port) {

@@ -59,7 +59,7 @@ func NewNamer(profiles kind.Profiles, dialer Dialer) *Namer {
 // BeforeDial holds a viewer until the origin has heard the name, or fails when ctx ends or the dial times out.
 // The announcement uses the viewer's seat, and its connection is gone before the viewer's own is opened.
 func (n *Namer) BeforeDial(ctx context.Context, o lb.Origin, r proxy.Request) error {
-	isLiveBody := r.Protocol == lb.HTTP && r.Movable && r.Kind != "hls"
+	isLiveBody := r.Protocol == lb.HTTP && r.Movable && !r.Kind.IsPolled()
 	if !isLiveBody || len(o.Endpoints.RTMP) == 0 || len(o.Endpoints.HTTP) == 0 || !n.profiles.Await(ctx, o).MisnamesFiles {
 		return nil
 	}

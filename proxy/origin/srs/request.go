@@ -38,6 +38,6 @@ func ClientType(r proxy.Request) string {
 	case r.Protocol == lb.RTMP && r.Publish:
 		return "fmle-publish"
 	default:
-		return r.Kind + "-" + r.Direction()
+		return string(r.Kind) + "-" + r.Direction()
 	}
 }

@@ -251,6 +251,6 @@ func at(configured lb.Registration, id lb.OriginID, addr netip.Addr) lb.Registra
 	r.Origin.ID = id
 	r.Origin.DeviceID = string(configured.Origin.ID)
 	r.Origin.IP = addr.String()
-	r.Origin.Endpoints = lb.Endpoints{RTMP: pin(named.RTMP), HTTP: pin(named.HTTP), API: pin(named.API), SRT: pin(named.SRT), RTC: pin(named.RTC)}
+	r.Origin.Endpoints = lb.EndpointsFrom(func(p lb.Protocol) []string { return pin(named.Of(p)) })
 	return r
 }

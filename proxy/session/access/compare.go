@@ -257,7 +257,7 @@ func (c *comparison) stayingSessions(open []sessions.Info) (lines []string) {
 }
 
 func (c *comparison) stays(s sessions.Info) bool {
-	isOwn := s.Kind == "pull" || s.Kind == proxy.ChannelKind
+	isOwn := s.Kind.IsOwn()
 	isPullByToken := s.Grant.By == proxy.ByEdge && s.Grant.Edge != ""
 	if isOwn || isPullByToken || s.Grant.By == proxy.ByPreview {
 		return false
@@ -267,7 +267,7 @@ func (c *comparison) stays(s sessions.Info) bool {
 	stream := identify.Canonical(s.Stream)
 	before := c.before.demandOf(stream, s.Publish, client)
 	after := c.after.demandOf(stream, s.Publish, client)
-	if s.Kind == "hls" && after.locked { // its next playlist is checked
+	if s.Kind.IsPolled() && after.locked { // its next playlist is checked
 		return false
 	}
 

@@ -15,7 +15,7 @@ import (
 func (g *Guard) NoteConsent(r proxy.Request, to show.ID) {
 	reconnect := g.policy.Load().reconnect
 	isAtEdge := r.Shared || r.AtEdge != nil
-	if r.Kind == "hls" && isAtEdge && reconnect > 0 {
+	if r.Kind.IsPolled() && isAtEdge && reconnect > 0 {
 		g.visits.begin(hookVisitOf(r, to), reconnect)
 	}
 }

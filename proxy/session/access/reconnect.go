@@ -130,7 +130,7 @@ func (v *visits) renew(open func() []sessions.Info, reconnect time.Duration) {
 	}
 	present := make(map[string]bool)
 	for _, s := range open() {
-		if s.Kind != "pull" { // it keeps the address of its first viewer
+		if s.Kind != proxy.KindPull { // it keeps the address of its first viewer
 			present[clientDigest(s.Client.Addr(), s.Stream, s.Publish)] = true
 		}
 	}

@@ -87,7 +87,7 @@ func (c *check) useInTime(key streamkey.Key) bool {
 	}
 
 	late := time.Since(key.Expires)
-	if c.request.Kind == "hls" && !c.request.Permit.IsLink() {
+	if c.request.Kind.IsPolled() && !c.request.Permit.IsLink() {
 		return c.useExpiring(key.ID, late)
 	}
 

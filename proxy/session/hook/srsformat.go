@@ -23,7 +23,7 @@ func (c *call) writeAsSRS(r *proxy.Request) {
 	case r.Protocol == lb.SRT:
 		c.Param = srtParam(r)
 		c.TcURL = "srt://" + cmp.Or(r.Host, c.VHost) + "/" + c.App
-	case r.Kind == "hls":
+	case r.Kind.IsPolled():
 		query := urltext.SRSQuery(r.Query)
 		c.TcURL = "http://" + cmp.Or(query["vhost"], query["domain"], urltext.BareHost(r.Host)) + "/" + c.App
 		c.Stream += ".m3u8"

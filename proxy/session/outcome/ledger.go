@@ -43,11 +43,11 @@ type Attempt struct {
 	Lasted   time.Duration
 }
 
-func (a *Attempt) isHLS() bool { return a.Kind == "hls" || a.Primary }
+func (a *Attempt) isHLS() bool { return a.Kind.IsPolled() || a.Primary }
 
 // isOffAir reports whether a viewer has nothing to miss. An edge may not know what is published.
 func (a *Attempt) isOffAir() bool {
-	return !a.Publish && !a.IsPublished && !a.Shared && a.Kind != "pull"
+	return !a.Publish && !a.IsPublished && !a.Shared && a.Kind != proxy.KindPull
 }
 
 // client is what stays the same when a client tries again. Only its last failure counts.
@@ -126,7 +126,7 @@ func (l *Ledger) NoteEnd(a Attempt) (isFailure bool) {
 	// A stream is also unpublished when it has found no origin.
 	hasLostShow := a.HadMedia && (reason == NoOrigin || reason == NoRoom || reason == Undecided)
 	// A pull starts again and keeps its viewers, and an HLS player follows with its next request.
-	isPull := a.Kind == "pull" || (a.FromPeer && !a.Publish)
+	isPull := a.Kind == proxy.KindPull || (a.FromPeer && !a.Publish)
 	hasMoved := reason == Moved || isAny(a.Err, proxy.ErrOriginLost)
 	goesOn := (isPull && a.HadMedia) || ((isPull || a.isHLS()) && hasMoved)
 	if goesOn || (a.isOffAir() && !hasLostShow) {
@@ -198,7 +198,7 @@ func (l *Ledger) note(key client, f failure) {
 
 // noteDeparture notes a client that has left without any media. Sessions of HLS and WebRTC outlast their viewers.
 func (l *Ledger) noteDeparture(a *Attempt) {
-	if a.Publish || a.isOffAir() || a.isHLS() || a.Kind == "whep" || a.Kind == "pull" || a.Lasted < patience {
+	if a.Publish || a.isOffAir() || a.isHLS() || a.Kind.IsNegotiated() || a.Kind == proxy.KindPull || a.Lasted < patience {
 		return
 	}
 

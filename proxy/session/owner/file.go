@@ -59,7 +59,7 @@ func RequestOf(vhosts identify.VHosts, r *http.Request, client netip.AddrPort) p
 
 	play.File = r.URL.Path
 	play.Protocol = lb.HTTP
-	play.Kind = "hls" // as a recording has it, for hooks and metrics
+	play.Kind = proxy.KindHLS // as a recording has it, for hooks and metrics
 	play.Client = client
 	play.Page = r.Referer()
 	play.UserAgent = proxy.NewUserAgent(r.UserAgent())

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"srsx/proxy"
 	"srsx/proxy/media/describe"
 )
 
@@ -18,7 +19,7 @@ func advise(r *Report, longestStill time.Duration) []Advice {
 		advice = append(advice, Advice{code, fmt.Sprintf(format, args...)})
 	}
 	video, _ := r.Media.First(describe.Video)
-	hasWebRTC := slices.ContainsFunc(r.Audience, func(a Audience) bool { return a.Protocol == "whep" })
+	hasWebRTC := slices.ContainsFunc(r.Audience, func(a Audience) bool { return proxy.Kind(a.Protocol).IsNegotiated() })
 	if video.KeyFrameInterval >= longKeyFrameInterval {
 		add("key-frame-interval", "Key frames are up to %.0f s apart, so viewers start late and HLS segments are long. Set the encoder to 2 s.",
 			video.KeyFrameInterval)

@@ -163,7 +163,7 @@ func (m *Monitor) part(name lb.Stream, s *stream) Part {
 		p.Local = s.readDetails().local
 	}
 	if s.entry != nil {
-		p.Protocol = s.entry.Request.Kind
+		p.Protocol = string(s.entry.Request.Kind)
 	}
 	if s.source != nil {
 		p.BitRate = s.source.bitRate()

@@ -51,7 +51,7 @@ func (m *Monitor) countClient(s *stream, e *sessions.Entry, now time.Time) {
 
 // isWaiting is false for WebRTC, where a viewer that has left looks the same. An HLS viewer waits only while it asks.
 func (m *Monitor) isWaiting(e *sessions.Entry, now time.Time) bool {
-	if e.Request.Publish || e.Request.Kind == "whep" {
+	if e.Request.Publish || e.Request.Kind.IsNegotiated() {
 		return false
 	}
 

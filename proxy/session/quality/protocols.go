@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"srsx/proxy"
 	"srsx/proxy/meter"
 	"srsx/proxy/session/sessions"
 )
@@ -19,7 +20,7 @@ const (
 // delivery is what the viewers of one protocol get of a stream at this peer. An origin can fail one protocol
 // alone, and a large audience of another would hide that.
 type delivery struct {
-	protocol string
+	protocol proxy.Kind
 
 	// Of the current tick.
 	viewers, behind int32
@@ -45,7 +46,7 @@ func (all *deliveries) count(e *sessions.Entry, now time.Time) {
 	}
 
 	supply := e.Meter().Trend.Supply
-	waitsForStart := e.Bytes() == 0 && now.Sub(e.Started) >= minPause && d.protocol != "hls" // whose sessions outlast them
+	waitsForStart := e.Bytes() == 0 && now.Sub(e.Started) >= minPause && !d.protocol.IsPolled() // whose sessions outlast them
 	d.isFed = d.isFed || supply == meter.Fed
 	d.waits = d.waits || supply == meter.Waiting || waitsForStart
 }
@@ -82,7 +83,7 @@ func (all *deliveries) judge(peer string) (f Finding) {
 		}
 
 		switch {
-		case d.idle >= starvedAfter && d.protocol == "hls":
+		case d.idle >= starvedAfter && d.protocol.IsPolled():
 			f = findingf(OriginSlow, "The encoder sends steadily, but the viewers by hls at %s have waited for segments for over %d s. Check the origin's disk and network, and that the encoder sends key frames.",
 				peer, d.idle)
 		case d.idle >= starvedAfter:

@@ -163,10 +163,10 @@ func judgeViewers(viewers, behind int, where string) Finding {
 // audienceOf counts viewers by protocol, and describes the worst. It reorders its argument.
 func audienceOf(viewers []*sessions.Entry, peer string) (groups []Audience, worst []Viewer) {
 	for _, e := range viewers {
-		i := slices.IndexFunc(groups, func(a Audience) bool { return a.Protocol == e.Request.Kind })
+		i := slices.IndexFunc(groups, func(a Audience) bool { return a.Protocol == string(e.Request.Kind) })
 		if i < 0 {
 			i = len(groups)
-			groups = append(groups, Audience{Peer: peer, Protocol: e.Request.Kind})
+			groups = append(groups, Audience{Peer: peer, Protocol: string(e.Request.Kind)})
 		}
 		groups[i].Viewers++
 		if e.Meter().Trend.IsBehind {
@@ -188,7 +188,7 @@ func audienceOf(viewers []*sessions.Entry, peer string) (groups []Audience, wors
 func describeViewer(e *sessions.Entry, peer string) Viewer {
 	t := &e.Meter().Trend
 	v := Viewer{
-		Leg: Leg{Name: e.Request.Client.String()}, ID: strconv.FormatUint(e.ID, 10), Peer: peer, Protocol: e.Request.Kind,
+		Leg: Leg{Name: e.Request.Client.String()}, ID: strconv.FormatUint(e.ID, 10), Peer: peer, Protocol: string(e.Request.Kind),
 		Behind: t.IsBehind, BitRate: int64(8 * t.Rate),
 	}
 	if t.Readings > 1 {

@@ -71,7 +71,7 @@ func Covers(p *lb.Placement, l *lb.Lease) bool {
 
 // Spreads reports whether a session may use any copy. HLS stays on the primary, because each origin cuts
 // its own segments.
-func Spreads(r *proxy.Request) bool { return !r.Publish && r.Kind != "hls" && !r.Primary }
+func Spreads(r *proxy.Request) bool { return !r.Publish && !r.Kind.IsPolled() && !r.Primary }
 
 // hasLeft reports whether the session has another origin than the one that it has lost.
 func (s *Snapshot) hasLeft() bool { return !s.Own.IsSameProcess(&s.From.Origin) }

@@ -53,7 +53,7 @@ func (s *Snapshot) Targets() proxy.Targets {
 // isLost needs both the balancer and this peer's own check, so that bookkeeping never cuts media.
 func (s *Snapshot) isLost(o *Origin) bool {
 	isStalled := s.Bytes == s.Memory.bytes && s.since(s.Memory.mediaAt) >= stallTime
-	isAffected := (o.HasMutePort && isStalled) || (o.IsMute && s.Request.Kind == "hls")
+	isAffected := (o.HasMutePort && isStalled) || (o.IsMute && s.Request.Kind.IsPolled())
 	mustLeave := isAffected && !s.Request.Publish && s.Request.Movable
 
 	// The session may be at the new run already. While that one hangs, a second connection would only add to its load.

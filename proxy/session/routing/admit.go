@@ -215,7 +215,7 @@ func (g *gate) addStreamsInUse(req proxy.Request) proxy.Request {
 	own := req.AsWritten()
 	own.Name = identify.TrimMediaExt(own.Name)
 	isReturning := req.Publish && g.isPublished(req.Stream)
-	if req.Kind == "pull" || isReturning || g.isPublished(own) {
+	if req.Kind == proxy.KindPull || isReturning || g.isPublished(own) {
 		return req
 	}
 	req.Aliases = slices.Clip(req.Aliases)

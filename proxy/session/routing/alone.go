@@ -71,7 +71,7 @@ func (r *Router) recheckSince(start time.Time, rulesChanged func() bool) {
 		held := e.Grant()
 
 		_, isMirror := e.Owner.(*Mirror) // the old process may have been alone for longer
-		isClient := req.Kind != "hls" && !e.IsPull() && !isOfChannel(&req)
+		isClient := !req.Kind.IsPolled() && !e.IsPull() && !isOfChannel(&req)
 		hasOnlyExpired := !held.Until.IsZero() && time.Now().After(held.Until) && !rulesChanged() // revokeJob sees to its key
 		if !isClient || hasOnlyExpired || (e.Started.Before(start) && !isMirror) {
 			continue

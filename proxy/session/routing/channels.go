@@ -26,7 +26,7 @@ func (noChannels) IsOnDemand(lb.Stream) bool          { return false }
 func (noChannels) Start(context.Context, lb.Stream)   {}
 
 // isOfChannel reports whether a session is an input or the publisher of a channel.
-func isOfChannel(req *proxy.Request) bool { return req.Kind == proxy.ChannelKind }
+func isOfChannel(req *proxy.Request) bool { return req.Kind == proxy.KindChannel }
 
 // logLevel is that of a session's end. A channel asks every second for an input that is switched off,
 // and its status says why that fails.

@@ -38,7 +38,7 @@ func (g *gate) decideWithConsent(ctx context.Context, id uint64, req proxy.Reque
 	p, refusal := g.decideWithUpstream(ctx, id, req)
 	if refusal == nil && req.Repeats {
 		consent.Use()
-	} else if refusal == nil && req.Kind == "hls" { // until NotePlayed, since guests may share a session
+	} else if refusal == nil && req.Kind.IsPolled() { // until NotePlayed, since guests may share a session
 		consent.Keep(p.show)
 	}
 
@@ -73,7 +73,7 @@ func hasPlayed(e *sessions.Entry) bool {
 func (s *session) useConsent() {
 	g := &s.router.gate
 	consent := g.consentOf(&s.Request)
-	if consent == (access.Consent{}) || s.Request.Kind == "hls" {
+	if consent == (access.Consent{}) || s.Request.Kind.IsPolled() {
 		return
 	}
 
@@ -85,7 +85,7 @@ func (s *session) useConsent() {
 // settleConsent is for the end of an admitted session. A viewer that the operator has kicked must not come back by it.
 func (s *session) settleConsent() {
 	consent := s.router.gate.consentOf(&s.Request)
-	hasMedia := s.Bytes() > maxWaitingBytes || (s.Bytes() >= minMediaBytes && s.Request.Kind != "hls" && hasPlayed(&s.Entry))
+	hasMedia := s.Bytes() > maxWaitingBytes || (s.Bytes() >= minMediaBytes && !s.Request.Kind.IsPolled() && hasPlayed(&s.Entry))
 	if hasMedia || errors.Is(s.endCause(), proxy.ErrKicked) {
 		consent.Use()
 		return

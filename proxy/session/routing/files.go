@@ -126,7 +126,7 @@ func (g *gate) wasPrivate(file string, claims *owner.Claims) bool {
 
 // addNamesakes is addOwners for a playlist or a segment.
 func (g *gate) addNamesakes(req proxy.Request) proxy.Request {
-	if req.Kind != "hls" {
+	if !req.Kind.IsPolled() {
 		return req
 	}
 

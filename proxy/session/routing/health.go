@@ -141,7 +141,7 @@ func (s *session) stalls(idle time.Duration) bool {
 	}
 	s.pause = idle
 
-	return isUnusual || (idle > 0 && s.Request.Kind != "hls")
+	return isUnusual || (idle > 0 && !s.Request.Kind.IsPolled())
 }
 
 // reachesOrigins is false for a player at an edge that may have no route to them.

@@ -52,14 +52,13 @@ func newMetrics(registerer prometheus.Registerer) *metrics {
 // startAtZero creates the series that alerts use. Prometheus computes a rate from two samples, so it
 // misses the events that create a series.
 func (m *metrics) startAtZero() {
-	for _, protocol := range []lb.Protocol{lb.RTMP, lb.HTTP, lb.SRT, lb.RTC} {
+	for _, protocol := range lb.CarriesMedia.Protocols() {
 		m.placeTime.WithLabelValues(protocol.String())
 	}
-	kinds := map[string][]string{"publish": {"rtmp", "srt", "whip"}, "play": {"rtmp", "srt", "whep", "flv", "ts", "hls"}}
 	for _, cause := range []error{proxy.ErrForbidden, proxy.ErrNoDecision, lb.ErrUndecided, lb.ErrNoOrigin, lb.ErrLimit} {
-		for direction, list := range kinds {
+		for direction, list := range proxy.CommonKinds() {
 			for _, kind := range list {
-				m.refusals.WithLabelValues(kind, direction, proxy.RefusalOf(cause).Reason)
+				m.refusals.WithLabelValues(string(kind), direction, proxy.RefusalOf(cause).Reason)
 			}
 		}
 	}
@@ -91,5 +90,5 @@ func (m *metrics) placed(protocol lb.Protocol, took time.Duration, err error) {
 
 // refused uses the reason as a label. Reasons are few and fixed.
 func (m *metrics) refused(r proxy.Request, err error) {
-	m.refusals.WithLabelValues(r.Kind, r.Direction(), proxy.RefusalOf(err).Reason).Inc()
+	m.refusals.WithLabelValues(string(r.Kind), r.Direction(), proxy.RefusalOf(err).Reason).Inc()
 }

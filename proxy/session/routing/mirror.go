@@ -139,7 +139,7 @@ func (m *Mirror) Update(s Running) {
 }
 
 // takesSlot is false for HLS, because the viewer's next request opens a session in this process.
-func (m *Mirror) takesSlot() bool { return m.Request.Kind != "hls" }
+func (m *Mirror) takesSlot() bool { return !m.Request.Kind.IsPolled() }
 
 // Context is canceled, with the reason as its cause, when the old process must end the session.
 func (m *Mirror) Context() context.Context { return m.ctx }

@@ -31,7 +31,7 @@ type moveCount struct {
 
 // record counts that the session has left from for its current origin.
 func (s *session) record(reason string, from lb.Origin) {
-	s.connector.metrics.moved.WithLabelValues(s.Request.Kind, s.Request.Direction(), reason).Inc()
+	s.connector.metrics.moved.WithLabelValues(string(s.Request.Kind), s.Request.Direction(), reason).Inc()
 	trace.SpanFromContext(s.ctx).AddEvent("moved: " + reason)
 	l := &s.connector.moves
 	key := moveKey{reason, from.Name(), s.Origin().Name()}

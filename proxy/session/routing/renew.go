@@ -35,7 +35,7 @@ type renewal struct {
 // other members, have no need: their viewers do. Upstream checks the clients that an edge only relays.
 func (r *Router) needsRenewal(e *sessions.Entry, next show.ID) bool {
 	req := &e.Request
-	if next == "" || req.Publish || req.Kind == "hls" || e.IsPull() || isOfChannel(req) || (r.gate.upstream != nil && req.IsRelayed()) {
+	if next == "" || req.Publish || req.Kind.IsPolled() || e.IsPull() || isOfChannel(req) || (r.gate.upstream != nil && req.IsRelayed()) {
 		return false
 	}
 
@@ -210,7 +210,7 @@ func (r *Router) signPull(ctx context.Context, stream lb.Stream, isOfHLS bool, q
 
 	viewers := slices.DeleteFunc(r.OfStream(stream), func(e *sessions.Entry) bool {
 		isWaiting := r.gate.upstream == nil && e.Bytes() == 0 // a pull without media would not outlive its end
-		return !e.Request.Shared || e.Request.Kind == "hls" || e.Permit().Show() == "" || isWaiting
+		return !e.Request.Shared || e.Request.Kind.IsPolled() || e.Permit().Show() == "" || isWaiting
 	})
 
 	if len(viewers) > 0 && r.gate.remote != nil {

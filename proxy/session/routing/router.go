@@ -132,7 +132,7 @@ func (r *Router) Guards(publish bool) bool { return r.gate.guards(publish) }
 // Open implements [proxy.Opener]. Admission and placement share one place timeout.
 func (r *Router) Open(ctx context.Context, req proxy.Request) (proxy.Session, error) {
 	req = r.resolve(req)
-	if req.Kind == "pull" {
+	if req.Kind == proxy.KindPull {
 		stream := req.Stream
 		isOfHLS := req.Primary
 		ctx = access.WithPullSigner(ctx, func(query string) string { return r.signPull(context.Background(), stream, isOfHLS, query) }) //nolint:contextcheck // it serves all viewers
@@ -162,7 +162,7 @@ func (r *Router) Open(ctx context.Context, req proxy.Request) (proxy.Session, er
 		refusal.Permit = s.Permit()
 		return nil, refusal
 	}
-	r.metrics.opened.WithLabelValues(req.Kind, req.Direction()).Inc()
+	r.metrics.opened.WithLabelValues(string(req.Kind), req.Direction()).Inc()
 	return s, nil
 }
 
@@ -272,14 +272,14 @@ func (r *Router) refuse(id uint64, req proxy.Request, err error) *proxy.OpenErro
 // process exits as soon as the table is empty.
 func (r *Router) finish(s *session, used proxy.Usage, err error) {
 	info := s.Info()
-	r.metrics.ended.WithLabelValues(info.Kind, s.Request.Direction(), proxy.ReasonClass(err)).Inc()
+	r.metrics.ended.WithLabelValues(string(info.Kind), s.Request.Direction(), proxy.ReasonClass(err)).Inc()
 	attrs := []any{
 		"id", info.ID,
 		"client", info.Client,
 		"stream", info.Stream,
 		"origin_name", s.Origin().Name(),
 		"origin", info.Origin,
-		"kind", info.Kind,
+		"kind", string(info.Kind),
 		"publish", info.Publish,
 		"bytes_in", used.BytesIn,
 		"bytes_out", used.BytesOut,

@@ -19,7 +19,7 @@ func startTrace(ctx context.Context, tracer trace.Tracer, req proxy.Request) con
 		return ctx
 	}
 	connected := trace.WithTimestamp(req.Connected) // zero means now
-	ctx, _ = tracer.Start(ctx, req.Kind+" "+req.Direction(),
+	ctx, _ = tracer.Start(ctx, string(req.Kind)+" "+req.Direction(),
 		connected, trace.WithNewRoot(), trace.WithSpanKind(trace.SpanKindServer), trace.WithAttributes(
 			attribute.String("srsx.stream", req.Stream.String()), attribute.String("client.address", req.Client.Addr().String())))
 	_, span := tracer.Start(ctx, "identify", connected)

@@ -40,7 +40,7 @@ func (m *AudienceMeter) Read(all []*Entry, now time.Time, assumedRate int64) (us
 
 	usage.Sessions = slotsOf(all)
 	for _, e := range all {
-		if e.Request.Publish && e.Request.Kind != proxy.ChannelKind {
+		if e.Request.Publish && e.Request.Kind != proxy.KindChannel {
 			usage.Publishers++
 		}
 	}
@@ -70,7 +70,7 @@ func (m *AudienceMeter) advance(all []*Entry, now time.Time) {
 	byStream := make(map[lb.Stream]audience, len(m.byStream))
 
 	for _, e := range all {
-		if e.Request.Publish || e.Request.Kind == proxy.ChannelKind {
+		if e.Request.Publish || e.Request.Kind == proxy.KindChannel {
 			continue
 		}
 

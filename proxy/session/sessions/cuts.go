@@ -94,7 +94,7 @@ func (e *Entry) strandedCut() (cut Cut, isStranded bool) {
 
 // PlaysHLS reports whether the client asks for each piece of media. Its session outlasts it, so a lack of
 // media says nothing about the origin.
-func (e *Entry) PlaysHLS() bool { return e.Request.Kind == "hls" || e.Request.Primary }
+func (e *Entry) PlaysHLS() bool { return e.Request.Kind.IsPolled() || e.Request.Primary }
 
 // Resumes reports whether the client opens another session by itself if this one loses its origin. An HLS
 // player does so with its next request, and a pull or a channel keeps its viewers meanwhile.
@@ -209,7 +209,7 @@ func (e *Entry) whyCut(cause error) (from lb.OriginID, reason string) {
 // client is what stays the same from one session of a client to its next.
 type client struct {
 	stream lb.Stream
-	kind   string
+	kind   proxy.Kind
 	addr   netip.Addr
 }
 

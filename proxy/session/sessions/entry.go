@@ -17,7 +17,7 @@ type Info struct {
 	ID       uint64 // unique in the cluster
 	Stream   lb.Stream
 	Origin   lb.OriginID
-	Kind     string
+	Kind     proxy.Kind
 	Publish  bool
 	Client   netip.AddrPort
 	Started  time.Time
@@ -60,9 +60,6 @@ type Owner interface {
 	Notify(event lb.Event)
 }
 
-// pullKind is the kind of a session by which this peer fetches a stream for all its viewers.
-const pullKind = "pull"
-
 // Permit returns what the session is admitted to.
 func (e *Entry) Permit() *proxy.Permit { return e.permit.Load() }
 
@@ -73,7 +70,7 @@ func (e *Entry) SetPermit(p *proxy.Permit) { e.permit.Store(p) }
 func (e *Entry) Grant() proxy.Grant { return e.Permit().Grant() }
 
 // IsPull reports whether this peer fetches the stream by this session. Its bytes are no ingest.
-func (e *Entry) IsPull() bool { return e.Request.Kind == pullKind }
+func (e *Entry) IsPull() bool { return e.Request.Kind == proxy.KindPull }
 
 // IsViewer is false for both ends of a pull, and for the input of a channel.
 func (e *Entry) IsViewer() bool { return !e.Request.Publish && !e.IsPull() && !e.Request.FromPeer }

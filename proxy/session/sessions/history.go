@@ -4,6 +4,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"srsx/proxy"
 )
 
 // HistoryStep is the time that one [Rate] covers.
@@ -35,7 +37,7 @@ func (t *Table) Sample(now time.Time) {
 	}
 	var in, out int64
 	for key, sum := range t.totals() {
-		if key.kind != pullKind {
+		if key.kind != string(proxy.KindPull) {
 			in += sum.in
 		}
 		out += sum.out

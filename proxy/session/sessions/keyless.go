@@ -14,7 +14,7 @@ func (e *Entry) isKeyless() bool {
 	by := e.Grant().By
 	hasNoKey := by == proxy.ByDefault || by == proxy.ByRule || by == proxy.ByHook
 
-	return hasNoKey && !e.Request.Publish && !e.IsPull() && e.Request.Kind != "hls"
+	return hasNoKey && !e.Request.Publish && !e.IsPull() && !e.Request.Kind.IsPolled()
 }
 
 // KeylessStreams returns the streams that have viewers without a key or signature, in no order.

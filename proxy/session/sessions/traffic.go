@@ -77,7 +77,7 @@ type (
 
 // add adds a session's bytes. open is 1 for an open session and 0 for an ended one.
 func (t totals) add(e *Entry, open int64) {
-	key := labels{e.Request.Kind, e.Request.Direction()}
+	key := labels{string(e.Request.Kind), e.Request.Direction()}
 	sum := t[key]
 	t[key] = counters{sum.in + e.in.Load(), sum.out + e.out.Load(), sum.open + open}
 }

@@ -83,5 +83,10 @@ func (b Book) upstreamOf(a Address) lb.Protocol {
 	if a.Kind == FLV && b.Edge {
 		return lb.RTMP
 	}
-	return map[string]lb.Protocol{"rtmp": lb.RTMP, "http": lb.HTTP, "api": lb.RTC, "srt": lb.SRT}[a.Listener]
+	listener, _ := lb.ParseProtocol(a.Listener)
+	if listener == lb.API {
+		return lb.RTC
+	}
+
+	return listener
 }

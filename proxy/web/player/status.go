@@ -159,9 +159,9 @@ func mayServeWebRTC(o lb.OriginStatus) bool {
 // protocolsOf leaves out SRT, which SRS plays only from an SRT publisher.
 func protocolsOf(origins ...lb.OriginStatus) []string {
 	names := []string{}
-	for _, protocol := range []lb.Protocol{lb.RTMP, lb.HTTP, lb.RTC} {
+	for _, protocol := range lb.CarriesMedia.Protocols() {
 		serves := func(o lb.OriginStatus) bool { return o.State != lb.Down && len(o.Endpoints.Of(protocol)) > 0 }
-		if slices.ContainsFunc(origins, serves) {
+		if protocol != lb.SRT && slices.ContainsFunc(origins, serves) {
 			names = append(names, protocol.String())
 		}
 	}

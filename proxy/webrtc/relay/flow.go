@@ -261,7 +261,7 @@ func (f *flow) request() (proxy.Request, bool) {
 		client = f.paths[0].way.Remote
 	}
 	return proxy.Request{
-		Stream: t.Stream, Protocol: lb.RTC, Kind: t.Kind, Publish: t.Publish, Client: client, Origin: t.Origin, Permit: t.permit(),
+		Stream: t.Stream, Protocol: lb.RTC, Kind: proxy.Kind(t.Kind), Publish: t.Publish, Client: client, Origin: t.Origin, Permit: t.permit(),
 		UserAgent: t.UserAgent, Viewer: t.Viewer, FromPeer: t.FromPeer, WhyRelayed: t.WhyRelayed,
 	}, !t.Stream.IsZero()
 }

@@ -32,12 +32,12 @@ func edgeFindings(edges []lb.EdgeLoad, c *config.Config) (findings []doctor.Find
 		}
 
 		isDefined := slices.ContainsFunc(c.Regions, func(r config.Region) bool { return r.Name == e.Region })
-		if e.Region != "" && !isDefined && c.Role != "edge" {
+		if e.Region != "" && !isDefined && !c.Role.IsEdge() {
 			warn(fmt.Sprintf("%s is in the region %q, which this peer does not know", e.Name, e.Region), "add it to the section regions, or correct -region")
 		}
 	}
 
-	if c.Redirect && c.Role != "edge" && !slices.ContainsFunc(edges, func(e lb.EdgeLoad) bool { return e.Host != "" }) {
+	if c.Redirect && !c.Role.IsEdge() && !slices.ContainsFunc(edges, func(e lb.EdgeLoad) bool { return e.Host != "" }) {
 		warn("-redirect is on, but no edge has a public host, so this peer serves all viewers", "start the edges with -public-host")
 	}
 

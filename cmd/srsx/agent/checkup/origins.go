@@ -8,6 +8,7 @@ import (
 
 	"srsx/cmd/srsx/config"
 	"srsx/lb"
+	"srsx/proxy"
 	"srsx/proxy/admin"
 	"srsx/proxy/admin/doctor"
 	"srsx/proxy/inet/hostnet"
@@ -24,7 +25,7 @@ func (c *Checker) originFindings() (findings []doctor.Finding) {
 		findings = append(findings, doctor.Finding{Check: "behind a peer", Level: doctor.Unknown, What: what, Do: do})
 	}
 
-	hasOwnOrigins := settings.Role != "edge" && slices.ContainsFunc(origins, func(o lb.OriginStatus) bool { return o.ID != "dev" })
+	hasOwnOrigins := !settings.Role.IsEdge() && slices.ContainsFunc(origins, func(o lb.OriginStatus) bool { return o.ID != "dev" })
 	if lost, remedies := lostAbilities(settings); hasOwnOrigins && len(lost) > 0 {
 		note(strings.Join(lost, "; "), "srsx adopt FILE reads an origin's file, and writes these settings: "+strings.Join(remedies, "; "))
 	}
@@ -35,7 +36,7 @@ func (c *Checker) originFindings() (findings []doctor.Finding) {
 			withRTSP++
 		}
 	}
-	if withRTSP > 0 && len(origins) > 1 && settings.Role != "edge" {
+	if withRTSP > 0 && len(origins) > 1 && !settings.Role.IsEdge() {
 		note("srsx has no RTSP port, so an RTSP client of MediaMTX reaches only the streams of that one origin",
 			"move such clients to RTMP, SRT or WebRTC; turn on MediaMTX's API, so that the peers find what RTSP encoders publish")
 	}
@@ -87,7 +88,7 @@ func hostOnlyOrigins(members []admin.Member, origins []lb.OriginStatus) (finding
 			addr = netip.Addr{}
 		}
 
-		if m.Serves == "proxy" || m.Serves == "both" {
+		if role := proxy.PeerRole(m.Serves); role == proxy.RoleProxy || role == proxy.RoleBoth {
 			hosts[addr] = true
 		}
 	}

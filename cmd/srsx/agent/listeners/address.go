@@ -9,6 +9,7 @@ import (
 	"strconv"
 
 	"srsx/cluster/membership/gossip"
+	"srsx/lb"
 	"srsx/proxy/inet"
 	"srsx/proxy/inet/hostnet"
 )
@@ -56,11 +57,16 @@ func (set *Set) SystemAddress() string {
 
 // MediaPorts returns the ports that edges pull from. An edge offers none.
 func (set *Set) MediaPorts() gossip.Ports {
-	if set.config.Settings.Role == "edge" {
+	if set.config.Settings.Role.IsEdge() {
 		return gossip.Ports{}
 	}
 
-	return gossip.Ports{RTMP: set.Port("rtmp"), HTTP: set.Port("http"), API: set.Port("api"), SRT: set.Port("srt")}
+	var ports gossip.Ports
+	for _, p := range lb.HasURL.Protocols() {
+		ports[p] = set.Port(p.String())
+	}
+
+	return ports
 }
 
 // MediaHosts returns the addresses of the media listeners that differ from the advertised one.
@@ -71,15 +77,14 @@ func (set *Set) MediaHosts() gossip.Hosts {
 		return gossip.Hosts{} // a name or a NAT address, which covers all listeners
 	}
 
-	host := func(listener string) netip.Addr {
-		if addr, ok := hostnet.Bound(listener); ok && addr != advertised {
-			return addr
+	var hosts gossip.Hosts
+	for _, p := range lb.HasURL.Protocols() {
+		if addr, ok := hostnet.Bound(c.AddressesOf(p).First()); ok && addr != advertised {
+			hosts[p] = addr
 		}
-
-		return netip.Addr{}
 	}
 
-	return gossip.Hosts{RTMP: host(c.RTMP.First()), HTTP: host(c.HTTP.First()), API: host(c.API.First()), SRT: host(c.SRT)}
+	return hosts
 }
 
 // SystemURL returns the URL at which origins reach the system API.

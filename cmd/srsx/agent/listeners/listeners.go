@@ -15,6 +15,7 @@ import (
 
 	"srsx/cmd/srsx/config"
 	"srsx/cmd/srsx/handover"
+	"srsx/lb"
 	"srsx/proxy/transport/datagram"
 	"srsx/proxy/transport/http1"
 	"srsx/proxy/transport/listen"
@@ -58,11 +59,14 @@ func (set *Set) Open(ctx context.Context) error {
 	listen.ReserveDescriptors()
 	metrics := listen.NewMetrics(set.config.Metrics)
 	c := set.config.Settings
-	addrs := map[string][]string{"rtmp": c.RTMP, "http": c.HTTP, "api": c.OwnAPI(), "system-api": strings.Fields(c.SystemAPI)}
-	for _, flag := range []string{"rtmp", "http", "api", "system-api"} {
-		if err := set.listenTCP(ctx, flag, addrs[flag], metrics); err != nil {
+	for _, p := range lb.OverTCP.Protocols() {
+		if err := set.listenTCP(ctx, p.String(), c.OwnAddresses(p), metrics); err != nil {
 			return err
 		}
+	}
+
+	if err := set.listenTCP(ctx, "system-api", strings.Fields(c.SystemAPI), metrics); err != nil {
+		return err
 	}
 
 	if err := set.listenRTC(ctx, metrics); err != nil {

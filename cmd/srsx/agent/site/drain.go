@@ -15,12 +15,12 @@ var errDrained = fmt.Errorf("%w: the deadline of the edge's drain has passed", p
 
 // Drain returns the drain of this peer. No deadline applies to one that is a proxy too: it may be the last that can serve.
 func (s *Site) Drain() lb.EdgeDrain {
-	if s.Settings.Role == "proxy" {
+	if !s.Settings.Role.Pulls() {
 		return lb.EdgeDrain{}
 	}
 
 	drain := s.Locator.OwnDrain()
-	drain.IsOverdue = drain.IsOverdue && s.Settings.Role == "edge"
+	drain.IsOverdue = drain.IsOverdue && s.Settings.Role.IsEdge()
 
 	return drain
 }
@@ -33,7 +33,7 @@ func (s *Site) EnforceDeadline(ctx context.Context, table *sessions.Table) {
 		}
 
 		for _, e := range table.All() {
-			if !e.IsPull() && e.Request.Kind != proxy.ChannelKind {
+			if !e.IsPull() && e.Request.Kind != proxy.KindChannel {
 				table.End(e.ID, errDrained)
 			}
 		}

@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"strconv"
 
+	"srsx/lb"
 	"srsx/proxy/admin"
 	"srsx/proxy/inet/hostnet"
 	"srsx/proxy/web/console"
@@ -54,12 +55,12 @@ func (s *Site) PlayerPage() *player.Page {
 		Hosts:   make(map[string]netip.Addr),
 	}
 
-	ports.Edge = s.Settings.Role != "proxy"
+	ports.Edge = s.Settings.Role.Pulls()
 	if s.Settings.RTC != "" {
 		ports.API = port("api")
 	}
 
-	for _, flag := range []string{"rtmp", "http", "api", "srt"} {
+	for _, flag := range lb.HasURL.Names() {
 		if addr, ok := hostnet.Bound(s.Settings.Listeners()[flag]); ok {
 			ports.Hosts[flag] = addr
 		}

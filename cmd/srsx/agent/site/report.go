@@ -29,7 +29,7 @@ func (g *Gauge) Measure() lb.EdgeReport {
 	report.EdgeUsage, report.Pulls = g.meter.Read(g.Sessions(), time.Now(), locate.DefaultRate)
 	report.MaxSessions, report.MaxBandwidth = g.Current().EdgeLimits()
 
-	if c := g.Current(); c.Role == "edge" && !c.Clustered() {
+	if c := g.Current(); c.Role.IsEdge() && !c.Clustered() {
 		limitToUpstreams(&report, g.Origins())
 	}
 
@@ -92,7 +92,7 @@ func (s *Site) AsEdge() lb.EdgeSite {
 	edge := lb.EdgeSite{Name: s.Node, Host: c.PublicHost, Region: c.Region, Redirects: c.Redirect, Ports: make(map[string]lb.EdgePort)}
 	edge.LeadsBack = true
 
-	for _, flag := range []string{"rtmp", "http", "api", "srt"} {
+	for _, flag := range lb.HasURL.Names() {
 		if port := s.portOf(flag); port.Number != 0 {
 			edge.Ports[flag] = port
 		}

@@ -118,7 +118,7 @@ func (s *Site) portOf(flag string) lb.EdgePort {
 		return port
 	}
 
-	prefersTLS := (flag == "http" || flag == "api") && c.HasTLS()
+	prefersTLS := lb.SpeaksHTTP.Includes(flag) && c.HasTLS()
 
 	return lb.EdgePort{Number: s.Listeners.Port(flag), TLS: prefersTLS || slices.Contains(c.TLSOnly, flag)}
 }

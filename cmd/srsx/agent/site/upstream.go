@@ -5,19 +5,20 @@ import (
 	"net/netip"
 
 	"srsx/cmd/srsx/config"
+	"srsx/lb"
 	"srsx/proxy/admin"
 )
 
 // AsUpstream says how an edge outside the cluster reaches this peer. address is the host, if no setting names one.
 func (s *Site) AsUpstream(address string) admin.Upstream {
 	c := s.Settings
-	if c.Role == "edge" || s.Listeners.Port("api") == 0 {
+	if c.Role.IsEdge() || s.Listeners.Port("api") == 0 {
 		return admin.Upstream{}
 	}
 
 	public := publicSite{site: s, called: address}
 	upstream := config.UpstreamPeer{Host: public.hostOf("api"), HasTLS: c.HasTLS(), Ports: make(map[string]uint16)}
-	for _, flag := range []string{"rtmp", "http", "api", "srt", "rtc"} {
+	for _, flag := range lb.AnyTrait.Names() {
 		mapped, _ := c.PublicPort(flag)
 		upstream.Ports[flag] = cmp.Or(mapped.Number, s.Listeners.Port(flag))
 		upstream.HasTLS = upstream.HasTLS || mapped.TLS

@@ -15,7 +15,7 @@ import (
 // PlayRequest returns the request to play a stream with the viewer's parameters.
 func (r *File) PlayRequest(stream lb.Stream) proxy.Request {
 	return proxy.Request{
-		Stream: stream, Protocol: lb.HTTP, Kind: "hls", Client: r.Client,
+		Stream: stream, Protocol: lb.HTTP, Kind: proxy.KindHLS, Client: r.Client,
 		Host: r.Host, Query: r.URL.RawQuery, Page: r.Field("Referer"), Returns: r.Returns,
 	}
 }
