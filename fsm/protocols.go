@@ -17,6 +17,7 @@ const (
 	API           // WHIP, WHEP and the older JSON calls
 	SRT
 	RTC // the media of WebRTC
+	RTSP
 
 	ProtocolCount = iota
 )
@@ -47,6 +48,7 @@ var protocolTable = [ProtocolCount]protocolRow{
 	API:  {"api", "http", OverTCP | HasURL | IsStandard | SpeaksHTTP},
 	SRT:  {"srt", "srt", OverUDP | HasURL | CarriesMedia | IsStandard},
 	RTC:  {"rtc", "", OverUDP | CarriesMedia | IsStandard},
+	RTSP: {"rtsp", "rtsp", OverTCP | HasURL | CarriesMedia},
 }
 
 // Endpoints lists the full addresses at which an origin serves each protocol: host:port, or with [OverUDP]
@@ -57,10 +59,11 @@ type Endpoints struct {
 	API  []string `json:"api,omitempty"`
 	SRT  []string `json:"srt,omitempty"`
 	RTC  []string `json:"rtc,omitempty"`
+	RTSP []string `json:"rtsp,omitempty"`
 }
 
 func (e *Endpoints) fields() [ProtocolCount]*[]string {
-	return [...]*[]string{RTMP: &e.RTMP, HTTP: &e.HTTP, API: &e.API, SRT: &e.SRT, RTC: &e.RTC}
+	return [...]*[]string{RTMP: &e.RTMP, HTTP: &e.HTTP, API: &e.API, SRT: &e.SRT, RTC: &e.RTC, RTSP: &e.RTSP}
 }
 
 // row is empty for a protocol of a later release.

@@ -37,6 +37,7 @@ const (
 	API  = fsm.API
 	SRT  = fsm.SRT
 	RTC  = fsm.RTC
+	RTSP = fsm.RTSP
 
 	AnyTrait     = fsm.AnyTrait
 	OverTCP      = fsm.OverTCP

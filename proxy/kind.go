@@ -17,6 +17,7 @@ const (
 	KindWHIP Kind = "whip"
 	KindWHEP Kind = "whep"
 	KindSRT  Kind = "srt"
+	KindRTSP Kind = "rtsp"
 
 	KindPull    Kind = "pull"    // fetches a stream for all viewers of this peer
 	KindChannel Kind = "channel" // an input or the output of a channel
@@ -47,6 +48,7 @@ var kindTable = map[Kind]struct {
 	KindWHIP: {lb.API, publishes | negotiated},
 	KindWHEP: {lb.API, plays | negotiated},
 	KindSRT:  {lb.SRT, publishes | plays},
+	KindRTSP: {lb.RTSP, publishes | plays},
 
 	KindPull:    {traits: own},
 	KindChannel: {traits: own},

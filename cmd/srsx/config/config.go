@@ -42,6 +42,7 @@ type Config struct {
 	API       Addresses `flag:"api" env:"PROXY_HTTP_API" default:"11985" as:"listeners" help:"WHIP, WHEP and SRS's HTTP API; may share ports with -http"`
 	RTC       string    `flag:"rtc" env:"PROXY_WEBRTC_SERVER" default:"18000" as:"listener" help:"WebRTC media, UDP and TCP"`
 	SRT       string    `flag:"srt" env:"PROXY_SRT_SERVER" default:"20080" as:"listener" help:"SRT, over UDP"`
+	RTSP      Addresses `flag:"rtsp" env:"PROXY_RTSP_SERVER" default:"off" as:"listeners" help:"RTSP"`
 	SystemAPI string    `flag:"system-api" env:"PROXY_SYSTEM_API" default:"12025" as:"listener" help:"registration, system API and metrics"`
 	Cluster   string    `flag:"cluster" env:"PROXY_CLUSTER" default:"12026" as:"listener" help:"cluster port, TCP; only in a cluster"`
 	Gossip    string    `flag:"gossip" env:"PROXY_GOSSIP" default:"12027" as:"listener" help:"gossip port, TCP and UDP; only in a cluster"`
@@ -62,8 +63,8 @@ type Config struct {
 	Trusted     inet.Networks `flag:"trusted" env:"PROXY_TRUSTED" default:"127.0.0.0/8,::1" as:"proxies" help:"networks trusted to send PROXY protocol, X-Forwarded-For and F3 headers, or none"`
 	SystemAllow inet.Networks `flag:"system-allow" env:"PROXY_SYSTEM_ALLOW" as:"networks" reload:"true" help:"networks that may use the system API, besides this host (default: all)"`
 
-	TrustedAt []string `flag:"trusted-at" env:"PROXY_TRUSTED_AT" as:"tcp-flags" help:"which of the listeners rtmp, http and api believe -trusted (default: all)"`
-	IPv4Only  []string `flag:"ipv4-only" env:"PROXY_IPV4_ONLY" as:"url-flags" help:"listeners that open no IPv6 port: any of rtmp, http, api and srt"`
+	TrustedAt []string `flag:"trusted-at" env:"PROXY_TRUSTED_AT" as:"tcp-flags" help:"which of the listeners rtmp, http, api and rtsp believe -trusted (default: all)"`
+	IPv4Only  []string `flag:"ipv4-only" env:"PROXY_IPV4_ONLY" as:"url-flags" help:"listeners that open no IPv6 port: any of rtmp, http, api, srt and rtsp"`
 
 	ChannelAllow Reach    `flag:"channel-allow" env:"PROXY_CHANNEL_ALLOW" default:"public" as:"reach" reload:"true" help:"networks allowed for the inputs and outputs of shared channels; public: the internet, without this host; none: no network"`
 	ChannelDirs  []string `flag:"channel-dirs" env:"PROXY_CHANNEL_DIRS" as:"files" reload:"true" help:"folders whose files shared channels may play (default: none)"`
@@ -137,9 +138,9 @@ type Config struct {
 	RedisKeyPrefix string `flag:"redis-key-prefix" env:"PROXY_REDIS_KEY_PREFIX" help:"put before all Redis keys, with a colon, so that several fleets can share a database"`
 	RedisURL       string `flag:"redis-url" env:"PROXY_REDIS_URL" as:"secret" help:"replaces the other Redis settings: redis://[user:password@]host:port[/db], rediss:// for TLS, ?master=NAME for Sentinel, ?cluster=true for Redis Cluster"`
 
-	Certs       []string `flag:"cert" env:"PROXY_CERT" as:"files" help:"certificate chains (PEM) for clients, chosen by SNI; adds TLS to the ports of -rtmp, -http, -api and -system-api"`
+	Certs       []string `flag:"cert" env:"PROXY_CERT" as:"files" help:"certificate chains (PEM) for clients, chosen by SNI; adds TLS to the ports of -rtmp, -http, -api, -rtsp and -system-api"`
 	CertKeys    []string `flag:"cert-key" env:"PROXY_CERT_KEY" as:"files" help:"keys (PEM) for -cert, in the same order (default: in the same files)"`
-	TLSOnly     []string `flag:"tls-only" env:"PROXY_TLS_ONLY" as:"tcp-flags system-api" help:"listeners that refuse clients without TLS: any of rtmp, http, api and system-api"`
+	TLSOnly     []string `flag:"tls-only" env:"PROXY_TLS_ONLY" as:"tcp-flags system-api" help:"listeners that refuse clients without TLS: any of rtmp, http, api, rtsp and system-api"`
 	HTTP2       bool     `flag:"http2" env:"PROXY_HTTP2" default:"false" help:"offer HTTP/2 to TLS clients of -http, so that a page can have more than six players; costs more CPU time"`
 	NoKernelTLS bool     `flag:"no-kernel-tls" env:"PROXY_NO_KERNEL_TLS" default:"false" hidden:"true" help:"has no effect; accepted for earlier releases, which let the kernel encrypt"`
 	ACME        []string `flag:"acme" env:"PROXY_ACME" as:"domains" help:"domains to get certificates for by ACME; the CA must reach -http at port 80, or a TLS listener at 443"`
@@ -292,7 +293,7 @@ func (c *Config) Listeners() map[string]string {
 // AddressesOf returns the setting of a protocol's listener.
 func (c *Config) AddressesOf(p lb.Protocol) Addresses {
 	return [lb.ProtocolCount]Addresses{
-		lb.RTMP: c.RTMP, lb.HTTP: c.HTTP, lb.API: c.API, lb.SRT: strings.Fields(c.SRT), lb.RTC: strings.Fields(c.RTC),
+		lb.RTMP: c.RTMP, lb.HTTP: c.HTTP, lb.API: c.API, lb.SRT: strings.Fields(c.SRT), lb.RTC: strings.Fields(c.RTC), lb.RTSP: c.RTSP,
 	}[p]
 }
 

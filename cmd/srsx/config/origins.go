@@ -25,6 +25,7 @@ type Origin struct {
 	API        []string `yaml:"api"`
 	SRT        []string `yaml:"srt"`
 	RTC        []string `yaml:"rtc"`
+	RTSP       []string `yaml:"rtsp" json:",omitempty"`
 	Weight     *uint32  `yaml:"weight"`
 	MaxStreams uint32   `yaml:"max_streams"`
 	Labels     []string `yaml:"labels"`
@@ -51,7 +52,7 @@ type Origin struct {
 }
 
 func (o Origin) endpoints() lb.Endpoints {
-	return lb.Endpoints{RTMP: o.RTMP, HTTP: o.HTTP, API: o.API, SRT: o.SRT, RTC: o.RTC}
+	return lb.Endpoints{RTMP: o.RTMP, HTTP: o.HTTP, API: o.API, SRT: o.SRT, RTC: o.RTC, RTSP: o.RTSP}
 }
 
 func (o Origin) isStatic() bool { return o.endpoints().Protocols() != 0 }

@@ -28,11 +28,12 @@ type Heartbeat struct {
 	API       []string       `json:"api"`
 	SRT       []string       `json:"srt"`
 	RTC       []string       `json:"rtc"`
+	RTSP      []string       `json:"rtsp"`
 	Summaries loadReport     `json:"summaries"`
 }
 
 func (b *Heartbeat) lists() [lb.ProtocolCount]*[]string {
-	return [...]*[]string{lb.RTMP: &b.RTMP, lb.HTTP: &b.HTTP, lb.API: &b.API, lb.SRT: &b.SRT, lb.RTC: &b.RTC}
+	return [...]*[]string{lb.RTMP: &b.RTMP, lb.HTTP: &b.HTTP, lb.API: &b.API, lb.SRT: &b.SRT, lb.RTC: &b.RTC, lb.RTSP: &b.RTSP}
 }
 
 // endpoints returns them as they were sent.
