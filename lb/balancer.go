@@ -114,7 +114,7 @@ type Load struct {
 type OriginStatus struct {
 	Origin
 	Streams  int       // placed on it, including copies
-	WhyDown  string    // empty if it is not down, or the reason is not known
+	WhyDown  Verdict   // zero if it is not down, or the reason is not known
 	LastSeen time.Time // last heartbeat that reached the cluster; zero: static
 	Load     *Load
 	// RoundTrip is measured from this peer. It is 0 if unknown.

@@ -3,17 +3,22 @@ package lb
 import (
 	"errors"
 	"fmt"
-	"strings"
 	"syscall"
 )
 
 // ErrSilentPort from a probe means that the kernel has accepted a connection, but the origin has sent
 // nothing on it. SRS 7.0.18 leaves a port like that once it has refused a client at max_connections.
-var ErrSilentPort = errors.New("it accepts, but answers nothing")
+var ErrSilentPort error = Verdict{Fault: FaultNoAnswer, Text: "it accepts, but answers nothing"}
 
 // ErrStalled tells [Balancer.Suspect] that an origin's process hangs or is busy, while its host runs. Its text
 // travels between peers: do not change it.
-var ErrStalled = errors.New("no answer to a health check, although its host answers")
+var ErrStalled error = Verdict{Fault: FaultNoAnswer | FaultStalled, Text: "no answer to a health check, although its host answers"}
+
+// ErrFailsWithOthers is the reason for the probe of an origin that no peer has reported. It may hang.
+var ErrFailsWithOthers error = Verdict{Fault: FaultNoAnswer, Text: "other origins fail too"}
+
+// ErrSeenDead is the result of a poll that has confirmed a failure.
+var ErrSeenDead = errors.New("a majority of the voters does not reach it")
 
 // IsOwnFault reports whether a dial has failed because this peer is out of descriptors. That says nothing of the origin.
 func IsOwnFault(err error) bool {
@@ -33,16 +38,6 @@ type SilentPortError struct{ Port Protocol }
 
 func (e SilentPortError) Error() string {
 	return "its " + e.Port.String() + " port accepts connections, but answers nothing"
-}
-
-// SilentPort finds a [SilentPortError] in the text of a reason.
-func SilentPort(reason string) (port Protocol, found bool) {
-	for _, port := range HasURL.Protocols() {
-		if strings.HasSuffix(reason, SilentPortError{port}.Error()) {
-			return port, true
-		}
-	}
-	return 0, false
 }
 
 // OnlyPort returns an origin whose probe asks one port of o for an answer, and touches no other.

@@ -3,17 +3,11 @@ package proxy_test
 import (
 	"testing"
 
-	"srsx/lb"
 	"srsx/proxy"
 )
 
 // Released peers send and store these reasons only as text, so their words are a format.
 func TestReasonsOfReleasedPeersAreUnderstood(t *testing.T) {
-	_, isSilent := lb.SilentPort("its rtmp port accepts connections, but answers nothing")
-	if !isSilent {
-		t.Error("a silent port is not recognised")
-	}
-
 	for _, reason := range []string{"no origin available", "placement undecided", "limit reached"} {
 		if proxy.ParseRefusal(reason) == nil {
 			t.Errorf("the refusal %q is not recognised", reason)

@@ -25,7 +25,7 @@ func (w *fixture) requireVerdict(delay time.Duration, report error, want time.Du
 	began := time.Now()
 	for !setDelay(delay) && time.Since(began) < time.Minute {
 		w.tracker.Beat("b", time.Now())
-		w.tracker.Suspect("a", report.Error())
+		w.tracker.Suspect("a", report)
 		w.after(time.Second)
 	}
 

@@ -47,11 +47,11 @@ func withPoll(t *testing.T, test func(w *fixture, o *fakePoll)) {
 func TestPollDecidesOnSuspect(t *testing.T) {
 	withPoll(t, func(w *fixture, o *fakePoll) {
 		w.watch("a", "1", false)
-		w.tracker.Suspect("a", "dial refused")
+		w.tracker.Suspect("a", errors.New("dial refused"))
 		w.after(time.Second)
 		w.expect()
 		o.setVerdict(errSeenDead)
-		w.tracker.Suspect("a", "dial refused")
+		w.tracker.Suspect("a", errors.New("dial refused"))
 		w.after(4 * time.Second)
 		w.expect() // not so soon again, since this peer reaches it
 		w.after(2 * time.Second)
@@ -97,7 +97,7 @@ func TestUnprobeableOriginGoesDownOnlyBySilence(t *testing.T) {
 		w.dead["a"] = lb.ErrNothingToProbe
 		w.mu.Unlock()
 		w.beat("a", 20*time.Second)
-		w.tracker.Suspect("a", "dial timed out")
+		w.tracker.Suspect("a", errors.New("dial timed out"))
 		w.after(ttl - 11*time.Second)
 		w.expect()
 		w.after(2 * time.Second)
@@ -118,7 +118,7 @@ func TestHeartbeatOlderThanFailureIsIgnored(t *testing.T) {
 	withTracker(t, func(w *fixture) {
 		w.watch("a", "1", false)
 		w.kill("a")
-		w.tracker.Suspect("a", "dial refused")
+		w.tracker.Suspect("a", errors.New("dial refused"))
 		w.after(time.Second)
 		w.tracker.Beat("a", time.Now().Add(-2*time.Second)) // reported late by another peer
 		synctest.Wait()

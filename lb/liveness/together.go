@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"srsx/fsm"
+	"srsx/lb"
 )
 
 // Origins that share a switch or a disk fail together, and come back together. If their verdicts came one by
@@ -17,9 +18,6 @@ const (
 	// sameOutage is the longest time between the failures of origins that may come back together.
 	sameOutage = 10 * time.Second
 )
-
-// FailsWithOthers is the reason for the probe of an origin that no peer has reported. It is stored in the log.
-const FailsWithOthers = "other origins fail too"
 
 // heldVerdict is a transition that waits for the probes of other origins.
 type heldVerdict struct {
@@ -50,8 +48,8 @@ func (t *Tracker) suspectTheRest() {
 
 	t.sweptAt = time.Now()
 	for _, w := range t.watched {
-		if !w.down && !w.probing && !w.isHeld && w.suspect == "" {
-			w.suspect = FailsWithOthers
+		if !w.down && !w.probing && !w.isHeld && w.suspect == nil {
+			w.suspect = lb.ErrFailsWithOthers
 		}
 	}
 }

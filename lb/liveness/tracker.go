@@ -88,7 +88,7 @@ type watch struct {
 	changed  time.Time // when down last changed
 	isHeld   bool      // its verdict waits for others
 	isUrgent bool      // an origin has come back since its last probe began
-	suspect  string    // reason for an immediate probe, or empty
+	suspect  error     // reason for an immediate probe, or nil
 	probing  bool
 	backoff  jobs.Backoff // after a failed probe of a down origin
 	nextTry  time.Time    // earliest time of the next probe
@@ -203,12 +203,12 @@ func (t *Tracker) Of(id lb.OriginID) Signs {
 }
 
 // Suspect schedules an immediate probe.
-func (t *Tracker) Suspect(id lb.OriginID, reason string) {
+func (t *Tracker) Suspect(id lb.OriginID, reason error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
 	if w := t.watched[id]; w != nil && !w.down {
-		if reason == lb.ErrStalled.Error() {
+		if lb.VerdictOf(reason).Has(lb.FaultStalled) {
 			t.stalledAt = time.Now()
 		}
 
@@ -258,7 +258,7 @@ func (t *Tracker) Run(ctx context.Context) {
 
 type probeTask struct {
 	origin lb.Origin
-	reason string
+	reason error
 	// contested means that the origin is down or suspected, so one peer's probe is not enough.
 	contested bool
 	// early means that polls are paused, so the peers are asked only if the local probe fails.
@@ -280,12 +280,12 @@ func (t *Tracker) due(now time.Time) []probeTask {
 
 		reason := w.due(now, t.config.TTL)
 		switch {
-		case reason != "":
-			list = append(list, probeTask{origin: w.origin, reason: reason, contested: w.down || w.suspect != ""})
+		case reason != nil:
+			list = append(list, probeTask{origin: w.origin, reason: reason, contested: w.down || w.suspect != nil})
 			w.probing = true
 			w.isAccused = w.reported
 			w.reported = false
-			w.suspect = ""
+			w.suspect = nil
 			w.isUrgent = false
 		case w.reported && !w.down && !now.Before(w.nextEarly):
 			list = append(list, probeTask{origin: w.origin, reason: w.suspect, early: true})
@@ -298,21 +298,21 @@ func (t *Tracker) due(now time.Time) []probeTask {
 	return list
 }
 
-// due returns the reason to probe an origin now, or "".
-func (w *watch) due(now time.Time, ttl time.Duration) string {
+// due returns the reason to probe an origin now, or nil.
+func (w *watch) due(now time.Time, ttl time.Duration) error {
 	switch {
 	case !now.After(w.nextTry) && !w.isUrgent:
-		return ""
+		return nil
 	case w.down:
-		return "down"
-	case w.suspect != "":
+		return errors.New("down")
+	case w.suspect != nil:
 		return w.suspect
 	case w.origin.Static && now.Sub(w.Seen) > ttl/3:
-		return "probe" // static origins send no heartbeats
+		return errors.New("probe") // static origins send no heartbeats
 	case now.Sub(w.Seen) > ttl:
-		return fmt.Sprintf("silent for %s", ttl)
+		return fmt.Errorf("silent for %s", ttl)
 	default:
-		return ""
+		return nil
 	}
 }
 
@@ -329,7 +329,7 @@ func (t *Tracker) probe(ctx context.Context, task probeTask) {
 
 	reason := "probe answered"
 	if err != nil {
-		reason = task.reason + "; " + err.Error()
+		reason = lb.VerdictOf(task.reason).ConfirmedBy(err).Encode()
 	}
 
 	t.decide(fsm.SetUp{ID: task.origin.ID, Incarnation: task.origin.Incarnation, Up: err == nil, Reason: reason})

@@ -187,9 +187,9 @@ func TestSuspectIsProbedAtOnce(t *testing.T) {
 		w.watch("dead", "1", false)
 		w.watch("alive", "1", false)
 		w.kill("dead")
-		w.tracker.Suspect("dead", "dial refused")
-		w.tracker.Suspect("alive", "dial refused")
-		w.tracker.Suspect("unknown", "dial refused")
+		w.tracker.Suspect("dead", errors.New("dial refused"))
+		w.tracker.Suspect("alive", errors.New("dial refused"))
+		w.tracker.Suspect("unknown", errors.New("dial refused"))
 		w.after(time.Second)
 		w.expect("0s dead down: dial refused; connection refused")
 		if n := w.probed("alive"); n != 1 {
@@ -202,9 +202,9 @@ func TestProbeThatTakesTooLongFails(t *testing.T) {
 	withTracker(t, func(w *fixture) {
 		w.watch("a", "1", false)
 		w.slow = time.Hour
-		w.tracker.Suspect("a", "dial timed out")
+		w.tracker.Suspect("a", errors.New("dial timed out"))
 		w.after(time.Second)
-		w.tracker.Suspect("a", "dial timed out") // while the first is on its way
+		w.tracker.Suspect("a", errors.New("dial timed out")) // while the first is on its way
 		w.after(500 * time.Millisecond)
 		if n := w.probed("a"); n != 1 {
 			w.Errorf("%d probes are under way; want one at a time", n)
@@ -218,7 +218,7 @@ func TestDownOriginComesBackByAProbe(t *testing.T) {
 	withTracker(t, func(w *fixture) {
 		w.watch("a", "1", false)
 		w.kill("a")
-		w.tracker.Suspect("a", "dial refused")
+		w.tracker.Suspect("a", errors.New("dial refused"))
 		w.after(time.Minute)
 		// 0.5, 1, 2, 4 and then every 5 seconds.
 		if n := w.probed("a"); n < 12 || n > 16 {
@@ -244,7 +244,7 @@ func TestDownOriginComesBackByAHeartbeat(t *testing.T) {
 	withTracker(t, func(w *fixture) {
 		w.watch("a", "1", false)
 		w.kill("a")
-		w.tracker.Suspect("a", "dial refused")
+		w.tracker.Suspect("a", errors.New("dial refused"))
 		w.after(3 * time.Second)
 		w.tracker.Beat("a", time.Now())
 		w.expect("0s a down: dial refused; connection refused", "3s a up: heartbeat")
@@ -257,7 +257,7 @@ func TestFlappingOriginIsFollowed(t *testing.T) {
 		w.watch("a", "1", false)
 		for range 20 {
 			w.kill("a")
-			w.tracker.Suspect("a", "dial refused")
+			w.tracker.Suspect("a", errors.New("dial refused"))
 			w.after(500 * time.Millisecond)
 			w.revive("a")
 			w.after(1500 * time.Millisecond)
@@ -306,14 +306,14 @@ func TestNewIncarnationResetsLiveness(t *testing.T) {
 		w.watch("a", "1", false)
 		w.kill("a")
 		w.slow = time.Second
-		w.tracker.Suspect("a", "dial refused")
+		w.tracker.Suspect("a", errors.New("dial refused"))
 		w.after(500 * time.Millisecond) // the probe is under way
 		w.revive("a")
 		w.watch("a", "2", false)
 		w.after(ttl - 2*time.Second)
 		w.expect()
 		w.kill("a")
-		w.tracker.Suspect("a", "dial refused")
+		w.tracker.Suspect("a", errors.New("dial refused"))
 		w.after(2 * time.Second)
 		w.expect("29s a down: dial refused; connection refused")
 		w.watch("a", "3", false)
@@ -341,7 +341,7 @@ func TestForgottenOriginIsNotProbed(t *testing.T) {
 		w.watch("a", "1", false)
 		w.kill("a")
 		w.slow = time.Second
-		w.tracker.Suspect("a", "dial refused")
+		w.tracker.Suspect("a", errors.New("dial refused"))
 		w.after(500 * time.Millisecond)
 		w.tracker.Forget("a") // while the probe is under way
 		w.tracker.Beat("a", time.Now())
@@ -364,7 +364,7 @@ func TestRunEndsWithItsProbes(t *testing.T) {
 		ended := make(chan struct{})
 		go func() { w.tracker.Run(ctx); close(ended) }()
 		w.watch("a", "1", false)
-		w.tracker.Suspect("a", "dial refused")
+		w.tracker.Suspect("a", errors.New("dial refused"))
 		w.after(time.Second)
 		cancel()
 		synctest.Wait()
@@ -385,9 +385,9 @@ func TestVerdictWaitsForTheProbesOfAllOrigins(t *testing.T) {
 		}
 
 		w.after(time.Second)
-		w.tracker.Suspect("a", "hangs")
+		w.tracker.Suspect("a", errors.New("hangs"))
 		w.after(liveness.ProbeTimeout * 9 / 10)
-		w.tracker.Suspect("b", "hangs")
+		w.tracker.Suspect("b", errors.New("hangs"))
 
 		w.after(liveness.ProbeTimeout - time.Millisecond)
 		w.expect()

@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"strings"
-	"syscall"
 	"time"
 
 	"srsx/fsm"
@@ -31,7 +29,7 @@ func (h hostMap) mayUse(other group.Member, o *lb.Origin) bool {
 	isHere := slices.ContainsFunc(h.members, func(m group.Member) bool { return m.ID == h.self && runsAt(o, m) })
 	isThere := func(o lb.OriginStatus) bool { return runsAt(&o.Origin, other) }
 	answers := func(o lb.OriginStatus) bool {
-		return isThere(o) && (o.State != lb.Down || strings.Contains(o.WhyDown, syscall.ECONNREFUSED.Error()))
+		return isThere(o) && (o.State != lb.Down || o.WhyDown.Has(lb.FaultRefused))
 	}
 
 	return !isHere || !slices.ContainsFunc(h.origins, isThere) || slices.ContainsFunc(h.origins, answers)
@@ -98,7 +96,7 @@ func (l *leader) keepShares(context.Context) {
 			l.shares[key] = its
 
 			if !isKnown && runsAt(&o.Origin, m) {
-				l.detector.suspect(o.ID, "the peer on its host is silent")
+				l.detector.suspect(o.ID, lb.Verdict{Text: "the peer on its host is silent"})
 			}
 
 			if hosts.mayUse(m, &o.Origin) {

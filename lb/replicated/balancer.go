@@ -108,7 +108,7 @@ func New(config Config) *Balancer {
 
 	b.meter = newMeter(c, b.leadership)
 	b.seating = newSeating(c)
-	b.reporter = &reporter{core: c, meter: b.meter, heartbeats: newHeartbeats(), suspects: newWorkQueue[lb.OriginID, string]()}
+	b.reporter = &reporter{core: c, meter: b.meter, heartbeats: newHeartbeats(), suspects: newWorkQueue[lb.OriginID, lb.Verdict]()}
 	b.prober = &prober{core: c, dial: config.Probe, ttl: config.TTL, reporter: b.reporter, originLog: b.originLog}
 
 	b.reconciler = newReconciler(c)

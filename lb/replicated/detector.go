@@ -2,7 +2,6 @@ package replicated
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -11,7 +10,6 @@ import (
 	"srsx/fsm"
 	"srsx/lb"
 	"srsx/lb/liveness"
-	"srsx/lb/suspect"
 )
 
 // probeRequest asks a voter to confirm that an incarnation is alive, or dead. The field names are
@@ -24,8 +22,6 @@ type probeRequest struct {
 	// SilentPort, if set, is the claim instead: that port answers nothing. An older release probes as usual.
 	SilentPort *lb.Protocol `json:",omitempty"`
 }
-
-var errSeenDead = errors.New("a majority of the voters does not reach it")
 
 // detector takes origins down and brings them up during a term, when a majority of the voters agrees.
 type detector struct {
@@ -53,9 +49,9 @@ func newDetector(term context.Context, node Node, prober *prober) *detector {
 }
 
 // suspect passes a peer's report on to the check that can confirm it.
-func (d *detector) suspect(id lb.OriginID, reason string) {
-	if port, silent := lb.SilentPort(reason); silent {
-		d.silentPorts.put(id, port)
+func (d *detector) suspect(id lb.OriginID, reason lb.Verdict) {
+	if reason.Has(lb.FaultSilentPort) {
+		d.silentPorts.put(id, reason.Port)
 		return
 	}
 
@@ -79,7 +75,7 @@ func (d *detector) poll(_ context.Context, o lb.Origin) error {
 	case down:
 		return nil
 	default:
-		return errSeenDead
+		return lb.ErrSeenDead
 	}
 }
 
@@ -103,7 +99,9 @@ func (d *detector) proposeTransitions(transitions ...fsm.SetUp) {
 	var commands []fsm.Command
 	for _, c := range transitions {
 		if !c.Up && d.arrivals.wasGone(c.ID, c.Incarnation) {
-			c.Reason = suspect.AlreadyGone + c.Reason
+			verdict := lb.DecodeVerdict(c.Reason)
+			verdict.Fault |= lb.FaultAlreadyGone
+			c.Reason = verdict.Encode()
 		}
 
 		commands = append(commands, c)
@@ -125,7 +123,7 @@ func (d *detector) checkSilentPorts(ctx context.Context) {
 		}
 
 		if d.confirmSilence(ctx, o, port) {
-			down := fsm.SetUp{ID: o.ID, Incarnation: o.Incarnation, Reason: lb.SilentPortError{Port: port}.Error()}
+			down := fsm.SetUp{ID: o.ID, Incarnation: o.Incarnation, Reason: lb.VerdictOf(lb.SilentPortError{Port: port}).Encode()}
 			d.proposeTransitions(down) //nolint:contextcheck // it has its own timeout
 		}
 	}

@@ -50,6 +50,10 @@ func (j *journal) add(c fsm.Change, at time.Time) {
 		return
 	}
 
+	if c.Kind == fsm.OriginWentDown {
+		c.Reason = lb.DecodeVerdict(c.Reason).Text
+	}
+
 	if c.Kind == fsm.Moved && j.undoesFailover(c) {
 		c.Reason = "failover called off"
 	}

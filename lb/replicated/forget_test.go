@@ -283,7 +283,7 @@ func TestSilentPortKeepsAnOriginDownInSpiteOfHeartbeats(t *testing.T) {
 		events, cancel := h.peers[1].Events()
 		defer cancel()
 		h.pass(15 * time.Minute)
-		if o := h.require("a", "down"); o.WhyDown != silence.Error() || len(events) != 1 {
+		if o := h.require("a", "down"); o.WhyDown.Text != silence.Error() || len(events) != 1 {
 			h.Errorf("down because %q, after %d events; want one for its port", o.WhyDown, len(events))
 		}
 		h.require("b", "up")

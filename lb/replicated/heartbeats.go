@@ -49,11 +49,15 @@ func (h *heartbeats) of(id lb.OriginID) heartbeat {
 	return h.latest[id]
 }
 
-func (h *heartbeats) takeReport(holder fsm.Holder, suspects map[lb.OriginID]string) report {
+func (h *heartbeats) takeReport(holder fsm.Holder, suspects map[lb.OriginID]lb.Verdict) report {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 
-	r := report{Holder: holder, Beats: make(map[lb.OriginID]beat), Suspects: suspects}
+	r := report{Holder: holder, Beats: make(map[lb.OriginID]beat), Suspects: make(map[lb.OriginID]string), Verdicts: suspects}
+	for id, verdict := range suspects {
+		r.Suspects[id] = verdict.Text
+	}
+
 	for id := range h.unreported {
 		r.Beats[id] = beat{time.Since(h.latest[id].at), h.latest[id].load}
 	}

@@ -4,11 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
-	"os"
 	"strconv"
-	"strings"
 	"sync"
 
 	"srsx/fsm"
@@ -22,7 +19,7 @@ type originLog struct {
 	logger  *slog.Logger
 	replica *replica
 	changed chan struct{}             // capacity 1
-	reasons sync.Map                  // lb.OriginID to the reason of its latest failure
+	reasons sync.Map                  // lb.OriginID to the lb.Verdict of its latest failure
 	logged  map[lb.OriginID]lb.Origin // only for the job
 }
 
@@ -30,23 +27,23 @@ func newOriginLog(logger *slog.Logger, replica *replica) *originLog {
 	return &originLog{logger: logger, replica: replica, changed: make(chan struct{}, 1)}
 }
 
-// whyDown returns the reason of an origin's failure. It is "" after a snapshot has skipped that.
-func (l *originLog) whyDown(o lb.Origin) string {
+// whyDown returns the reason of an origin's failure. It is zero after a snapshot has skipped that.
+func (l *originLog) whyDown(o lb.Origin) lb.Verdict {
 	if o.State != lb.Down {
-		return ""
+		return lb.Verdict{}
 	}
 
 	reason, _ := l.reasons.Load(o.ID)
-	text, _ := reason.(string)
-	return text
+	verdict, _ := reason.(lb.Verdict)
+	return verdict
 }
 
 // stillDown keeps the reason of a static origin current: one that was off may return with a wrong
 // certificate. A silent port stays the reason, because it selects the probe.
 func (l *originLog) stillDown(o lb.Origin, cause error) {
-	_, isSilent := lb.SilentPort(l.whyDown(o))
+	isSilent := l.whyDown(o).Has(lb.FaultSilentPort)
 	if o.Static && o.State == lb.Down && !isSilent && !errors.Is(cause, context.Canceled) {
-		l.reasons.Store(o.ID, cause.Error())
+		l.reasons.Store(o.ID, lb.VerdictOf(cause))
 	}
 }
 
@@ -57,7 +54,7 @@ func (l *originLog) observe(change fsm.Change) {
 
 	switch change.Kind {
 	case fsm.OriginWentDown:
-		l.reasons.Store(change.Origin, change.Reason)
+		l.reasons.Store(change.Origin, lb.DecodeVerdict(change.Reason))
 	case fsm.OriginCameUp, fsm.OriginRemoved:
 		l.reasons.Delete(change.Origin)
 	default:
@@ -109,7 +106,7 @@ func (l *originLog) describe(was, o lb.Origin) (kind lb.EventKind, what string) 
 	case same && was.Incarnation == o.Incarnation:
 		return kind, ""
 	case o.State == lb.Down:
-		return lb.OriginDown, "down: " + rootCause(l.whyDown(o))
+		return lb.OriginDown, "down: " + l.whyDown(o).Summary()
 	case same:
 		return lb.OriginUp, "restarted"
 	case o.State == lb.Draining:
@@ -118,23 +115,6 @@ func (l *originLog) describe(was, o lb.Origin) (kind lb.EventKind, what string) 
 		return lb.OriginUp, "up again"
 	default:
 		return lb.OriginUp, "up"
-	}
-}
-
-// rootCause shortens the reason of an fsm.SetUp, a chain of errors, to its last link.
-func rootCause(reason string) string {
-	reason = strings.TrimSuffix(reason, "; "+errSeenDead.Error())
-	if i := strings.LastIndex(reason, ": "); i >= 0 {
-		reason = reason[i+2:]
-	}
-
-	switch reason {
-	case "", context.DeadlineExceeded.Error(), os.ErrDeadlineExceeded.Error():
-		return "no answer"
-	case io.EOF.Error():
-		return "connection closed"
-	default:
-		return reason
 	}
 }
 

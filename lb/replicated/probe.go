@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 	"time"
 
 	"srsx/fsm"
@@ -63,7 +62,7 @@ func (p *prober) probe(ctx context.Context, o lb.Origin) error {
 	}
 
 	err = p.dial(ctx, o)
-	if hasRTMP && err != nil && isNoAnswer(err.Error()) && p.sendsHeartbeats(ctx, o.ID) {
+	if hasRTMP && err != nil && lb.VerdictOf(err).Has(lb.FaultNoAnswer) && p.sendsHeartbeats(ctx, o.ID) {
 		return nil // a firewall may hide its API
 	}
 
@@ -163,18 +162,11 @@ func (p *prober) sendsHeartbeats(ctx context.Context, id lb.OriginID) bool {
 // looks like one that hangs, but its heartbeats go on.
 func (p *prober) downForSilence(o lb.Origin) (lb.Protocol, bool) {
 	reason := p.originLog.whyDown(o)
-	mayHang := isNoAnswer(reason) || rootCause(reason) == liveness.FailsWithOthers // the voters do not say how it failed
-	if mayHang && len(o.Endpoints.RTMP) > 0 {
+	if reason.Has(lb.FaultNoAnswer) && len(o.Endpoints.RTMP) > 0 {
 		return lb.RTMP, true
 	}
 
-	return lb.SilentPort(reason)
-}
-
-func isNoAnswer(reason string) bool {
-	cause := rootCause(reason)
-
-	return reason != "" && (strings.HasPrefix(cause, "no answer") || cause == lb.ErrSilentPort.Error())
+	return reason.Port, reason.Has(lb.FaultSilentPort)
 }
 
 // substitutes returns the origins that are up and could take each stream of o. Without one, an

@@ -2,6 +2,7 @@ package replicated
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -104,7 +105,7 @@ func (l *leader) putOrigin(ctx context.Context, o lb.Origin) (err error) {
 
 	l.archive.dropKept(ctx, kept)
 	if former := latestNeighbor(before, &o); former != nil {
-		l.detector.tracker.Suspect(former.ID, "another origin has registered its address")
+		l.detector.tracker.Suspect(former.ID, errors.New("another origin has registered its address"))
 	}
 
 	return translate(results[0].Err)

@@ -1,6 +1,7 @@
 package replicated
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -20,7 +21,8 @@ const maxMirrored = 16
 type report struct {
 	Holder   fsm.Holder
 	Beats    map[lb.OriginID]beat
-	Suspects map[lb.OriginID]string // to the reason
+	Suspects map[lb.OriginID]string     // the texts of Verdicts; all that peers up to 0.6.0 send and read
+	Verdicts map[lb.OriginID]lb.Verdict `json:",omitempty"`
 	// Publishing lists the generations with a local publisher, during a [publisherAudit].
 	Publishing []uint64 `json:",omitempty"`
 	// Brief asks for a reply without heartbeats. An older leader sends them anyway.
@@ -44,7 +46,7 @@ type reporter struct {
 
 	meter      *meter
 	heartbeats *heartbeats
-	suspects   *workQueue[lb.OriginID, string] // to the reason
+	suspects   *workQueue[lb.OriginID, lb.Verdict]
 	syncs      singleflight.Group
 
 	audited bool // the leader runs a [publisherAudit]; only the job uses this
@@ -69,7 +71,7 @@ func (rp *reporter) SyncHeartbeats(ctx context.Context) error {
 }
 
 // Suspect implements lb.Balancer. The leader does the probing.
-func (rp *reporter) Suspect(id lb.OriginID, reason error) { rp.suspects.put(id, reason.Error()) }
+func (rp *reporter) Suspect(id lb.OriginID, reason error) { rp.suspects.put(id, lb.VerdictOf(reason)) }
 
 func (rp *reporter) reportJob() jobs.Job {
 	return jobs.Job{Name: "balancer.report", AtStart: true, Every: reportInterval, Wake: rp.suspects.wake, Do: rp.sendReport}
@@ -121,7 +123,7 @@ func (l *leader) handleReport(r report) reportReply {
 	}
 
 	for id, reason := range r.Suspects {
-		l.detector.suspect(id, reason)
+		l.detector.suspect(id, cmp.Or(r.Verdicts[id], lb.DecodeVerdict(reason)))
 	}
 
 	beats := make(reportReply)

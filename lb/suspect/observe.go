@@ -4,16 +4,11 @@ import (
 	"iter"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"srsx/fsm"
 	"srsx/lb"
 )
-
-// AlreadyGone starts the reason of a failure that counts against no stream. It is stored in the log: do
-// not change it.
-const AlreadyGone = "lost together with another origin: "
 
 // VerdictTime bounds the time from an origin's failure to its entry in the log.
 const VerdictTime = 10 * time.Second
@@ -115,7 +110,7 @@ func (r *Register) observeOriginLocked(before *fsm.Snapshot, after *fsm.State, c
 		defer r.forgetLostLocked(change.Origin)
 	}
 
-	wentDown := change.Kind == fsm.OriginWentDown && !strings.HasPrefix(change.Reason, AlreadyGone)
+	wentDown := change.Kind == fsm.OriginWentDown && !lb.DecodeVerdict(change.Reason).Has(lb.FaultAlreadyGone)
 	isNewFailure := wentDown || (restarted && !r.hasFailedLocked(&was))
 	crashed := known && was.State == lb.Up && isNewFailure
 	if !crashed {

@@ -99,11 +99,11 @@ func (a *doctorAPI) originFindings(origins []lb.OriginStatus) (findings []doctor
 	for _, o := range origins {
 		f := doctor.Finding{Check: "origin " + string(o.ID), Code: doctor.Origin, Level: doctor.Warn}
 		f.What, f.Do = obstacleOf(o, a.names)
-		if o.WhyDown != "" {
-			f.What += ": " + o.WhyDown
+		if o.WhyDown.Text != "" {
+			f.What += ": " + o.WhyDown.Text
 		}
 
-		failure := DownCodeOf(o.WhyDown)
+		failure := downCode(o.WhyDown)
 		isEjected := slices.Contains(ejected, o.ID)
 		verdict := verdictOn(o.ID, verdicts)
 		switch {

@@ -10,7 +10,6 @@ import (
 	"srsx/proxy/admin/jsonapi"
 	"srsx/proxy/origin/discovery"
 	"srsx/proxy/origin/kind"
-	"srsx/proxy/transport/uplink"
 )
 
 // originsAPI lists and changes origins.
@@ -81,13 +80,14 @@ const (
 	DownForSilence = "silent_port"
 )
 
-// DownCodeOf returns the code for an origin's why_down. It must read the text, because the log, which older peers
-// share, has no other field for a reason.
-func DownCodeOf(whyDown string) string {
-	if _, isSilent := lb.SilentPort(whyDown); isSilent {
+// DownCodeOf returns the code for the why_down of an older peer, which sends no down_code.
+func DownCodeOf(whyDown string) string { return downCode(lb.DecodeVerdict(whyDown)) }
+
+func downCode(why lb.Verdict) string {
+	if why.Has(lb.FaultSilentPort) {
 		return DownForSilence
 	}
-	if uplink.IsTLSFailure(whyDown) {
+	if why.Has(lb.FaultTLS) {
 		return DownForTLS
 	}
 
@@ -99,7 +99,7 @@ func (a *originsAPI) view(o lb.OriginStatus) originView {
 		Name: o.Name(), ID: o.ID, DeviceID: o.DeviceID, IP: o.IP, Server: o.Incarnation.Server, Service: o.Incarnation.Service,
 		PID: o.Incarnation.PID, State: o.State.String(), Weight: o.Weight, MaxStreams: o.MaxStreams, Labels: o.Labels,
 		Static: o.Static, Streams: o.Streams, Endpoints: o.Endpoints, UpSince: o.UpSince, Load: o.Load, Moving: o.Evacuating,
-		OnlyMovable: movesOnlyMovable(o.Origin), WhyDown: o.WhyDown, DownCode: DownCodeOf(o.WhyDown),
+		OnlyMovable: movesOnlyMovable(o.Origin), WhyDown: o.WhyDown.Text, DownCode: downCode(o.WhyDown),
 	}
 	if profile := a.profile(o.Origin); profile.Known {
 		v.Kind = profile.Kind.Name()

@@ -155,3 +155,21 @@ func FuzzDepartures(f *testing.F) {
 		}
 	})
 }
+
+func TestFurtherPortsFollowWhatOlderPeersRead(t *testing.T) {
+	m := sampleMeta()
+	plain, _ := m.encode()
+	older := string(plain[:len(plain)-1]) // without the count
+
+	m.Media[fsm.RTSP] = 54
+	if b, _ := m.encode(); string(b) != older+"\x01\x05\x36\x00" {
+		t.Errorf("encoded %q; want one port after %q", b, older)
+	}
+
+	const withUnknownProtocol = "\x02\x63\x01\x00\x05\x36\x00"
+	for text, want := range map[string]Meta{older: sampleMeta(), older + withUnknownProtocol: m} {
+		if got, err := decodeMeta([]byte(text)); err != nil || got != want {
+			t.Errorf("decode = %+v, %v; want %+v", got, err, want)
+		}
+	}
+}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"srsx/cmd/srsx/command"
+	"srsx/cmd/srsx/config"
 	"srsx/lb"
 	"srsx/proxy/inet"
 )
@@ -78,9 +79,12 @@ func (p *plan) peerFile() string {
 
 func (p *plan) listenerFields() (f fields) {
 	var tlsOnly []string
-	for _, flag := range lb.AnyTrait.Names() {
+	for _, flag := range listenerFlags() {
 		if len(p.listeners[flag]) == 0 {
-			f.add(flag, "off")
+			if lb.IsStandard.Includes(flag) {
+				f.add(flag, "off")
+			}
+
 			continue
 		}
 
@@ -96,6 +100,17 @@ func (p *plan) listenerFields() (f fields) {
 	f.add("vhosts", p.vhosts...)
 
 	return f
+}
+
+// listenerFlags returns them in the order of the settings.
+func listenerFlags() (flags []string) {
+	for _, s := range config.Settings[config.Config]() {
+		if lb.AnyTrait.Includes(s.Flag) {
+			flags = append(flags, s.Flag)
+		}
+	}
+
+	return flags
 }
 
 func ruleLines(direction string, rules []rule) (lines []string) {

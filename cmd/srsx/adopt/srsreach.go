@@ -54,7 +54,7 @@ func (s *srsPlanner) carryTrust() error {
 		s.settings.add("trusted", "none")
 	} else {
 		s.settings.add("trusted", "127.0.0.1")
-		s.settings.add("trusted-at", "http", "api")
+		s.settings.add("trusted-at", lb.SpeaksHTTP.Names()...)
 	}
 
 	if hasHTTP && len(s.publish)+len(s.play)+len(s.hooks) > 0 {

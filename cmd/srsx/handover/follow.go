@@ -58,10 +58,11 @@ const (
 
 // report is a call of the successor that has no result.
 type report struct {
-	Kind   string      `json:"kind"`
-	Origin lb.OriginID `json:"origin"`
-	Lease  lb.Lease    `json:"lease,omitzero"`
-	Cause  string      `json:"cause,omitempty"`
+	Kind    string      `json:"kind"`
+	Origin  lb.OriginID `json:"origin"`
+	Lease   lb.Lease    `json:"lease,omitzero"`
+	Cause   string      `json:"cause,omitempty"`
+	Verdict lb.Verdict  `json:"verdict,omitzero"` // 0.6.0 has only Cause
 }
 
 func (r *report) apply(router *routing.Router) {
@@ -69,7 +70,7 @@ func (r *report) apply(router *routing.Router) {
 	case r.Kind == publisherLost:
 		router.StartGrace(r.Lease)
 	case r.Kind == suspected:
-		balancer.Suspect(r.Origin, errors.New(r.Cause))
+		balancer.Suspect(r.Origin, cmp.Or(r.Verdict, lb.DecodeVerdict(r.Cause)))
 	case r.Kind == feedStarted:
 		balancer.FeedStarted(r.Lease, r.Origin)
 	case r.Kind != feedEnded: // from a newer release

@@ -11,6 +11,7 @@ import (
 
 	"srsx/cmd/srsx/command"
 	"srsx/lb"
+	"srsx/proxy"
 	"srsx/proxy/admin"
 	"srsx/proxy/media/describe"
 	"srsx/proxy/session/quality"
@@ -117,7 +118,7 @@ func (c call) printLegs(r *quality.Report) {
 	var rows []row
 	switch {
 	case r.Encoder == nil:
-	case r.Protocol == "pull":
+	case r.Protocol == string(proxy.KindPull):
 		rows = append(rows, legRow("upstream", r.Encoder))
 	default:
 		rows = append(rows, legRow("encoder", r.Encoder))

@@ -11,7 +11,7 @@ import (
 	"srsx/proxy/transport/uplink"
 )
 
-var errSilentOrigin = errors.New("no answer to a health check")
+var errSilentOrigin error = lb.Verdict{Fault: lb.FaultNoAnswer, Text: "no answer to a health check"}
 
 // pinger pings the [MainPort] of an origin in rounds, which tells a failure from a deliberate close. Where it can,
 // it keeps one RTMP connection, which is cheaper for the origin than a new check. The results go to the [Record].

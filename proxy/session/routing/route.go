@@ -74,11 +74,8 @@ func (r *route) describe(origin lb.Origin) recovery.Origin {
 		o.IsFailing = true
 	}
 
-	if now.WhyDown != "" {
-		port, isSilent := lb.SilentPort(now.WhyDown)
-		o.HasMutePort = isSilent
-		o.IsMute = isSilent && port == r.Request.Protocol
-	}
+	o.HasMutePort = now.WhyDown.Has(lb.FaultSilentPort)
+	o.IsMute = o.HasMutePort && now.WhyDown.Port == r.Request.Protocol
 
 	// A session that came after a restart has seen no failure. Under the old id, it would count towards no limit.
 	mayHaveNewID := !o.FailedAt.IsZero() || (known && !origin.Static && r.Request.Movable)

@@ -7,10 +7,10 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"strings"
 	"sync/atomic"
 	"time"
 
+	"srsx/lb"
 	"srsx/proxy/inet/fence"
 	"srsx/proxy/tracing"
 	"srsx/proxy/transport/tlsconn"
@@ -116,13 +116,7 @@ func (e CertificateError) Error() string {
 }
 
 // ErrTLSOnly means that the server at a plain endpoint refuses clients without TLS.
-var ErrTLSOnly = errors.New("it takes only TLS; use -upstream tls://HOST, or the key tls under origins")
-
-// IsTLSFailure reports whether the reason of an origin's failure, which travels as text, is a failed
-// handshake or [ErrTLSOnly].
-func IsTLSFailure(reason string) bool {
-	return strings.Contains(reason, "dial tls ") || strings.Contains(reason, ErrTLSOnly.Error())
-}
+var ErrTLSOnly error = lb.Verdict{Fault: lb.FaultTLS, Text: "it takes only TLS; use -upstream tls://HOST, or the key tls under origins"}
 
 // Preamble writes what must come before TLS, such as a PROXY header. The handshake reports a failed write.
 type Preamble func(tcp net.Conn, endpoint string)
