@@ -19,8 +19,8 @@ import (
 	"srsx/proxy/http/hls/link"
 	"srsx/proxy/http/hls/route"
 	"srsx/proxy/media/mpd"
+	"srsx/proxy/origin/detect"
 	"srsx/proxy/origin/fingerprint"
-	"srsx/proxy/origin/mediamtx"
 	"srsx/proxy/session/identify"
 	"srsx/proxy/session/show"
 	"srsx/proxy/transport/http1"
@@ -134,7 +134,7 @@ func (r *Request) isStarting() bool {
 
 // isTrackSegment reports whether a file is fMP4 from MediaMTX, which has a playlist for each track.
 func isTrackSegment(file string) bool {
-	return path.Ext(file) == ".mp4" && mediamtx.IsFolderFile(path.Base(file))
+	return path.Ext(file) == ".mp4" && detect.Any().FolderFiles.Has(path.Base(file))
 }
 
 // awaitNextPlaylist delays the refusal of a lost segment until a session's new origin has a playlist, for
@@ -232,7 +232,12 @@ func (f *Fetcher) isOtherWriter(via *admit.Session, h link.Hint, origin lb.Origi
 		return false
 	}
 
-	writer, known := f.Streams.FindOrigin(h.Origin)
+	writer, isGone := f.keeperOf(via.Key.Stream, h.Origin)
+	if isGone {
+		return true
+	}
+
+	known := writer.ID != ""
 	if left := via.Former.Load(); left != nil && route.FingerprintOf(*left) == h.Origin {
 		writer.ID = left.ID
 		known = true
@@ -249,7 +254,7 @@ func (f *Fetcher) originFor(via *admit.Session, h link.Hint) (origin lb.Origin, 
 	if !h.Fresh || h.Origin == route.FingerprintOf(origin) {
 		return origin, h.Fresh
 	}
-	if other, found := f.Streams.FindOrigin(h.Origin); found && other.State != lb.Down {
+	if other, _ := f.keeperOf(via.Key.Stream, h.Origin); other.ID != "" && other.State != lb.Down {
 		return other, true
 	}
 	return origin, false
