@@ -95,7 +95,7 @@ func publishAt(t *testing.T, p *httpporttest.Peer, name string, at *store) {
 
 func hasSession(p *httpporttest.Peer, kind, name string) bool {
 	for _, s := range p.Router.Sessions() {
-		if s.Kind == kind && s.Stream.Name == name {
+		if string(s.Kind) == kind && s.Stream.Name == name {
 			return true
 		}
 	}

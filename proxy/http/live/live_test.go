@@ -177,7 +177,7 @@ func TestLiveBodiesOfEachKind(t *testing.T) {
 		if err != nil || string(got) != want {
 			t.Errorf("%s: read %v; want the origin's bytes", ext, err)
 		}
-		if open := p.Router.Sessions(); len(open) != 1 || open[0].Kind != ext[1:] {
+		if open := p.Router.Sessions(); len(open) != 1 || string(open[0].Kind) != ext[1:] {
 			t.Errorf("%s: sessions %+v; want one of its kind", ext, open)
 		}
 		_ = response.Body.Close()

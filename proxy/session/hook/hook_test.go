@@ -349,7 +349,7 @@ func TestFormatOfSRSDependsOnTheProtocol(t *testing.T) {
 		s := newServer(t, respond(200, "0"))
 		r := request(nil)
 		r.Protocol = c.protocol
-		r.Kind = c.kind
+		r.Kind = proxy.Kind(c.kind)
 		r.TcURL = c.tcURL
 		r.Publish = c.kind == "whip"
 

@@ -57,7 +57,7 @@ func (slowChannel) Start(ctx context.Context, _ lb.Stream) { jobs.Sleep(ctx, 20*
 
 // A channel plays itself to learn whether its origin has it, and its viewers wait for just that.
 func TestOnlyViewersWaitForAChannelOnDemand(t *testing.T) {
-	for kind, want := range map[string]time.Duration{"rtmp": 20 * time.Second, proxy.KindChannel: 0} {
+	for kind, want := range map[proxy.Kind]time.Duration{"rtmp": 20 * time.Second, proxy.KindChannel: 0} {
 		synctest.Test(t, func(t *testing.T) {
 			balancer := local.New(local.Config{Peer: "p", TTL: time.Hour})
 			defer func() { _ = balancer.Close() }()

@@ -17,7 +17,7 @@ import (
 func onA(t *testing.T, kind string) (*sessions.Table, *sessions.Entry) {
 	t.Helper()
 	table := sessions.NewTable(prometheus.NewRegistry())
-	e := &sessions.Entry{Request: proxy.Request{Kind: kind}}
+	e := &sessions.Entry{Request: proxy.Request{Kind: proxy.Kind(kind)}}
 	e.SetLease(lb.Lease{Origin: lb.Origin{ID: "a"}}, true)
 	e.Count(0, 1)
 	if err := table.Add(e); err != nil {
