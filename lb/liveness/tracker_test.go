@@ -74,9 +74,9 @@ func (w *fixture) probe(ctx context.Context, o lb.Origin) error {
 func (w *fixture) propose(transitions ...fsm.SetUp) {
 	for _, c := range transitions {
 		if c.Up {
-			w.setUp(c.ID, c.Incarnation, c.Reason)
+			w.setUp(c.ID, c.Incarnation, lb.DecodeVerdict(c.Reason).Text)
 		} else {
-			w.setDown(c.ID, c.Incarnation, c.Reason)
+			w.setDown(c.ID, c.Incarnation, lb.DecodeVerdict(c.Reason).Text)
 		}
 	}
 }

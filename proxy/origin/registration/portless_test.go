@@ -68,12 +68,12 @@ func TestAHeartbeatWithoutPortsIsCompleted(t *testing.T) {
 		ports     map[string]kind.Profile
 		want      string
 	}{
-		"standard":       {nil, map[string]kind.Profile{"1985": a, "8080": a}, "vid-a run1 {[1935] [8080] [1985] [udp://10080] [udp://8000]}"},
-		"configured":     {own, map[string]kind.Profile{"1986": a, "8080": a}, "vid-a run1 {[1936] [8080] [1986] [] [udp://8000]}"},
+		"standard":       {nil, map[string]kind.Profile{"1985": a, "8080": a}, "vid-a run1 {[1935] [8080] [1985] [udp://10080] [udp://8000] []}"},
+		"configured":     {own, map[string]kind.Profile{"1986": a, "8080": a}, "vid-a run1 {[1936] [8080] [1986] [] [udp://8000] []}"},
 		"a web server":   {nil, map[string]kind.Profile{"1985": a, "8080": {Kind: generic.Kind{}}}, "{[1935] [] [1985]"},
 		"another SRS":    {nil, map[string]kind.Profile{"1985": a, "8080": oldSRS("vid-b", "x")}, "{[1935] [] [1985]"},
 		"API with a key": {nil, map[string]kind.Profile{"1985": locked, "8080": a}, "vid-a run1 {[1935] [8080] [1985]"},
-		"no API":         {nil, map[string]kind.Profile{"8080": a}, "{[1935] [8080] [] [udp://10080] []}"},
+		"no API":         {nil, map[string]kind.Profile{"8080": a}, "{[1935] [8080] [] [udp://10080] [] []}"},
 		"nothing":        {nil, nil, "no SRS answers"},
 	} {
 		if got := newHost(t, c.overrides, c.ports).beat(t, "d"); !strings.Contains(got, c.want) {
