@@ -1,0 +1,28 @@
+package rtsp
+
+import (
+	"context"
+
+	"srsx/proxy"
+	"srsx/proxy/edge"
+)
+
+// Source serves players from this peer's pull of a stream, so they need no origin with RTSP.
+type Source interface {
+	// Open joins an admitted player to its stream, and waits until the tracks are known. ctx bounds only that wait.
+	// [proxy.RefusalOf] translates the error. The caller must close the feed.
+	Open(ctx context.Context, session proxy.Session, r edge.Request) (Feed, error)
+}
+
+// Feed is the media of one player. It is not safe for concurrent use.
+type Feed interface {
+	// Description returns the SDP, with one media section for each track. The server adds the control attributes.
+	Description() []byte
+
+	// Next waits for media, and returns all that is there. Each buffer holds whole interleaved frames (RFC 2326,
+	// section 10.12), with the RTP of track n on channel 2n and its RTCP on channel 2n+1. The caller does not change
+	// the buffers, so players may share them, and does not use them after the next call. io.EOF ends the stream.
+	Next(ctx context.Context) ([][]byte, error)
+
+	Close()
+}
