@@ -58,6 +58,7 @@ func (s *stream) observe(m Message, role splice.Kind, tr splice.Track, now time.
 		s.observeHeader(trackHeader{track: tr, message: m}, now)
 	} else if m.Type != splice.Data {
 		s.observeFrame(m, role)
+		s.run.keepSample(m, tr)
 	}
 	startsRun := role != splice.Header || m.Type != splice.Data
 	if s.run.started.IsZero() && startsRun {

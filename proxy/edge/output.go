@@ -63,7 +63,7 @@ func (v *Viewer) Serve(ctx context.Context, out Output, ended func(error)) {
 	out.Playback = cmp.Or(out.Playback, &Playback{})
 	if out.Begin == nil {
 		v.serve(ctx, out, ended)
-	} else if tracks, _ := v.stream.tracks(); tracks != 0 {
+	} else if tracks, _ := v.stream.tracks(false); tracks != 0 {
 		v.serve(ctx, out.with(tracks), ended)
 	} else {
 		go v.serveLater(ctx, out, ended)

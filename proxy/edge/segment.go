@@ -26,6 +26,8 @@ type segment struct {
 	payload  int64       // bytes of all messages up to its end
 	sealedAt time.Time   // when it became complete
 
+	rtp *packetsByTracks // guarded by stream.mu; nil without a conversion
+
 	mu        sync.Mutex
 	encodings []encoding // guarded by mu
 }

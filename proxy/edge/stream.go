@@ -36,6 +36,8 @@ type stream struct {
 	hadViewer  bool
 	listeners  map[listener]struct{}
 
+	conversions []*conversion
+
 	headers       []trackHeader // in force: metadata first, then codec configurations
 	headerSegment *segment      // the same as a segment
 	hasVideo      bool
@@ -168,6 +170,9 @@ func (s *stream) seal() {
 	}
 	if s.group != nil && next.end-s.group.end > s.maxGroup {
 		s.group = nil // too large to cache
+	}
+	for _, c := range s.conversions {
+		c.add(next)
 	}
 	s.latest.next.Store(next)
 	s.latest = next

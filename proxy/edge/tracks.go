@@ -28,6 +28,16 @@ type run struct {
 	since   uint32        // timestamp from which that track has run alone
 	alone   time.Duration // on its own clock, which may differ from the other track's
 	change  headerChange
+
+	picture, sound Message // the last frames of the default tracks
+}
+
+func (r *run) keepSample(m Message, tr splice.Track) {
+	if tr == (splice.Track{Type: splice.Video}) {
+		r.picture = m
+	} else if tr == (splice.Track{Type: splice.Audio}) {
+		r.sound = m
+	}
 }
 
 func (r *run) hasFrames() bool { return r.tracks != 0 }
@@ -57,8 +67,8 @@ func millis(difference uint32) time.Duration {
 }
 
 // tracks returns the stream's tracks, or 0 and the time after which to ask again. As at SRS, frames
-// decide: some cameras announce sound and never send any.
-func (s *stream) tracks() (tracks Tracks, wait time.Duration) {
+// decide: some cameras announce sound and never send any. With trustsHeader, video need not have a frame yet.
+func (s *stream) tracks(trustsHeader bool) (tracks Tracks, wait time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	announced := s.announced()
@@ -67,6 +77,9 @@ func (s *stream) tracks() (tracks Tracks, wait time.Duration) {
 		wait = announcedTrackWait
 	}
 	if s.awaitsFirstPicture() {
+		if trustsHeader {
+			return Audio | Video, 0
+		}
 		wait = videoTimeout
 	}
 
@@ -102,9 +115,11 @@ func (s *stream) announced() (tracks Tracks) {
 
 // Tracks waits until the stream's tracks are known: at most a second after its first media, or ten
 // if the video has only its header. It fails with the cause of ctx.
-func (v *Viewer) Tracks(ctx context.Context) (Tracks, error) {
+func (v *Viewer) Tracks(ctx context.Context) (Tracks, error) { return v.awaitTracks(ctx, false) }
+
+func (v *Viewer) awaitTracks(ctx context.Context, trustsHeader bool) (Tracks, error) {
 	for {
-		tracks, wait := v.stream.tracks()
+		tracks, wait := v.stream.tracks(trustsHeader)
 		if tracks != 0 {
 			return tracks, nil
 		}

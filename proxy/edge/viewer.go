@@ -70,6 +70,12 @@ func (v *Viewer) await(ctx context.Context) (*segment, error) {
 func (v *Viewer) poll() (*segment, error) {
 	v.stream.mu.Lock()
 	defer v.stream.mu.Unlock()
+
+	return v.advance()
+}
+
+// advance is poll for a caller that holds the stream's lock.
+func (v *Viewer) advance() (*segment, error) {
 	switch {
 	case v.pos.skips > maxSkips:
 		return nil, proxy.ErrSlow

@@ -1,0 +1,89 @@
+package edge
+
+import (
+	"slices"
+
+	"srsx/proxy"
+	"srsx/proxy/media/flv"
+	"srsx/proxy/media/packetizer"
+	"srsx/proxy/panics"
+)
+
+// conversion makes RTP of some tracks of a stream, for as long as it has viewers. Unlike a [Format], it counts its
+// packets, so it must see each segment once and in order. A stream has a second one only after it has gained or lost a
+// track. The stream's lock guards it.
+type conversion struct {
+	tracks     Tracks
+	packetizer *packetizer.Packetizer
+	viewers    int
+	err        error // why it has ended
+}
+
+// conversionOf finds or starts a conversion, which covers the cached group of pictures. The caller holds s.mu.
+func (s *stream) conversionOf(tracks Tracks) *conversion {
+	for _, c := range s.conversions {
+		if c.tracks == tracks && c.err == nil {
+			return c
+		}
+	}
+
+	s.seal()
+	c := &conversion{tracks: tracks, packetizer: packetizer.New(s.samples(tracks))}
+
+	// A cached frame that fails has an earlier format, and is only left out.
+	entry := s.bounds().entry()
+	if entry.headers != nil {
+		_ = c.convert(entry.headers)
+	}
+	for cached := entry.next.Load(); cached != nil; cached = cached.next.Load() {
+		_ = c.convert(cached)
+	}
+
+	s.conversions = append(s.conversions, c)
+
+	return c
+}
+
+// samples returns the messages that tell the formats of tracks. The caller holds s.mu.
+func (s *stream) samples(tracks Tracks) (samples []Message) {
+	for _, h := range s.headers {
+		samples = append(samples, h.message)
+	}
+	samples = append(samples, s.run.picture, s.run.sound)
+
+	return slices.DeleteFunc(samples, func(m Message) bool { return flv.TracksOf(m.Type)&tracks == 0 })
+}
+
+// add converts a new segment. A panic ends only the viewers of this conversion.
+func (c *conversion) add(next *segment) {
+	if c.err == nil {
+		c.err = panics.Call(func() error { return c.convert(next) })
+	}
+}
+
+func (c *conversion) convert(s *segment) (changed error) {
+	const overhead = 256 // bytes for a message's first header, reports and parameter sets
+
+	size := 0
+	for _, m := range s.messages {
+		size += len(m.Data) + len(m.Data)/64 + overhead
+	}
+
+	packets := make([]byte, 0, size)
+	for _, m := range s.messages {
+		var err error
+		if packets, err = c.packetizer.Append(packets, m, s.sealedAt); err != nil {
+			changed = proxy.ErrCodecChanged
+		}
+	}
+
+	if s.rtp == nil {
+		s.rtp = new(packetsByTracks)
+	}
+	s.rtp[c.tracks] = packets
+
+	return changed
+}
+
+// packetsByTracks holds what each conversion has made of a segment.
+type packetsByTracks [(Audio | Video) + 1][]byte
