@@ -32,6 +32,8 @@ func manualRows() []string {
 		"cached playlist, us of a core each",
 		"viewers of 2 Mbit/s, veth without offloads, s of a core/GB", // as many as the machine carries
 		"5 encoders of 6 Mbit/s to MediaMTX, s of a core/GB",
+		"by TCP, % of a core", // RTSP
+		"by UDP, % of a core",
 		"CPU time, % of a core",
 		"memory, MB",
 		"delay from encoder to viewer, median, ms",

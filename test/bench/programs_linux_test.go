@@ -39,19 +39,7 @@ func realPrograms(b *testing.B, r *report) {
 		b.Fatal("set SRS_BIN to the path of SRS")
 	}
 
-	kind := clips.Plain()
-	kind.Bitrate = realBitRate
-	clip := clips.Clip{Kind: kind}
-	for _, frame := range clips.Make(b, kind, 5*kind.GOP).Frames {
-		clip.Frames = append(clip.Frames, kind.Fill(frame))
-	}
-
-	file := filepath.Join(b.TempDir(), "clip.flv")
-	err := os.WriteFile(file, clip.FLV(), 0o600)
-	if err != nil {
-		b.Fatal(err)
-	}
-
+	file := realClipFile(b)
 	alone := comparison{what: "30 encoders of 2 Mbit/s", unit: "% of a core", quote: quoted(realProgramsLoad, nginx)}
 	watched := comparison{what: "the same with 150 HTTP-FLV viewers", unit: alone.unit, quote: alone.quote}
 	for range tcpRounds {
@@ -69,6 +57,24 @@ func realPrograms(b *testing.B, r *report) {
 	table := r.table("ffmpeg into SRS", nginx)
 	table.add(alone)
 	table.add(watched)
+}
+
+// realClipFile returns the path of an FLV file for ffmpeg to repeat.
+func realClipFile(b *testing.B) string {
+	kind := clips.Plain()
+	kind.Bitrate = realBitRate
+	clip := clips.Clip{Kind: kind}
+	for _, frame := range clips.Make(b, kind, 5*kind.GOP).Frames {
+		clip.Frames = append(clip.Frames, kind.Fill(frame))
+	}
+
+	file := filepath.Join(b.TempDir(), "clip.flv")
+	err := os.WriteFile(file, clip.FLV(), 0o600)
+	if err != nil {
+		b.Fatal(err)
+	}
+
+	return file
 }
 
 // realShow is a relay with its encoders and viewers.

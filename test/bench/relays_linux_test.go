@@ -18,6 +18,7 @@ func onLinux() []part {
 		{"join", unpublished, fanJoins},
 		{"whep", inWebRTC, whepAtEdge},
 		{"whip", inWHIP, whipAtPeer},
+		{"rtsp", inRTSP, rtspPlayers},
 		{"channels", inChannels, channels},
 		{"cameras", inChannels, cameras},
 		{"tls-live", inTLS, tlsLive},

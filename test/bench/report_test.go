@@ -88,6 +88,7 @@ const (
 	inHLS       section = "hls"
 	inWebRTC    section = "webrtc"
 	inWHIP      section = "whip"
+	inRTSP      section = "rtsp"
 	inChannels  section = "channels"
 	inHTTP2     section = "http2"
 	inDatagrams section = "datagrams"

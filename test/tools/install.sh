@@ -49,6 +49,7 @@ parts='
 /usr/lib/*/gstreamer-1.0/libgstrtmp2.so        gstreamer1.0-plugins-bad
 /usr/lib/*/gstreamer-1.0/libgstx264.so         gstreamer1.0-plugins-ugly
 /usr/lib/*/gstreamer-1.0/libgstlibav.so        gstreamer1.0-libav
+/usr/lib/*/gstreamer-1.0/libgstrtspclientsink.so gstreamer1.0-rtsp
 /usr/lib/*/girepository-1.0/GstRtspServer-1.0.typelib gir1.2-gst-rtsp-server-1.0
 /usr/lib/python3/dist-packages/gi/__init__.py         python3-gi
 '
