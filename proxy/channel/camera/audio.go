@@ -12,6 +12,7 @@ import (
 	"srsx/proxy/media/codec"
 	"srsx/proxy/media/splice"
 	"srsx/proxy/media/tag"
+	"srsx/proxy/transport/rtspwire"
 )
 
 const g711Rate = 8000 // Hz; FLV has no other
@@ -37,7 +38,7 @@ type audio struct {
 func newAAC(out *output, fmtp map[string]string) depacketizer {
 	var config mpeg4audio.AudioSpecificConfig
 	encoded, _ := hex.DecodeString(fmtp["config"]) // what comes before a fault may suffice
-	sizeBits := cmp.Or(number(fmtp["sizelength"]), 13)
+	sizeBits := cmp.Or(rtspwire.Number(fmtp["sizelength"]), 13)
 	if config.Unmarshal(encoded) != nil || sizeBits > 16 {
 		return nil
 	}
@@ -48,7 +49,7 @@ func newAAC(out *output, fmtp map[string]string) depacketizer {
 	}
 
 	a.sizeBits = sizeBits
-	a.indexBits = number(cmp.Or(fmtp["indexlength"], fmtp["indexdeltalength"]))
+	a.indexBits = rtspwire.Number(cmp.Or(fmtp["indexlength"], fmtp["indexdeltalength"]))
 	return a
 }
 

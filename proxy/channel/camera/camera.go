@@ -2,7 +2,7 @@
 // the FLV messages that a channel reads. It takes one track of H.264 or H.265, and one of AAC or G.711.
 //
 // What ffmpeg plays must play here, and few cameras keep to the specifications. So the package reads only what it
-// needs, and checks nothing else: wire.go the messages, description.go the SDP, units.go and audio.go the payloads.
+// needs, and checks nothing else: rtspwire the messages, description.go the SDP, units.go and audio.go the payloads.
 // It starts no goroutine that reads, and no error quotes the camera.
 package camera
 

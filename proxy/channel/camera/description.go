@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+
+	"srsx/proxy/transport/rtspwire"
 )
 
 // A description may have more of these. They are skipped.
@@ -39,13 +41,13 @@ type format struct {
 }
 
 // parseDescription reads the answer to a DESCRIBE of a target.
-func parseDescription(m message, target string) description {
-	d := description{base: cmp.Or(m.header.Get("Content-Base"), target)}
+func parseDescription(m rtspwire.Message, target string) description {
+	d := description{base: cmp.Or(m.Header.Get("Content-Base"), target)}
 	fmtps := make(map[int]string) // some cameras put that line under another track
 
 	head := &offer{}
 	current := head
-	for line := range strings.FieldsFuncSeq(string(m.body), func(r rune) bool { return r == '\r' || r == '\n' || r == 0 }) {
+	for line := range strings.FieldsFuncSeq(string(m.Body), func(r rune) bool { return r == '\r' || r == '\n' || r == 0 }) {
 		kind, value, _ := strings.Cut(strings.TrimSpace(line), "=")
 		name, attribute, _ := strings.Cut(value, ":")
 
@@ -79,7 +81,7 @@ func (d *description) addTrack(fields []string) *offer {
 	kind := strings.ToLower(fields[0])
 	track := &offer{isVideo: kind == "video", isSecure: strings.Contains(fields[2], "SAVP")}
 	for _, text := range fields[3:min(len(fields), 3+maxFormats)] {
-		track.formats = append(track.formats, format{payloadType: number(text), rtpmap: staticFormat(number(text))})
+		track.formats = append(track.formats, format{payloadType: rtspwire.Number(text), rtpmap: staticFormat(rtspwire.Number(text))})
 	}
 
 	if track.isVideo || kind == "audio" {
@@ -107,12 +109,12 @@ func (o *offer) set(name, value string, fmtps map[int]string) {
 	case "key-mgmt":
 		o.keyManagement = strings.TrimPrefix(value, "mikey ")
 	case "rtpmap":
-		f := o.formatOf(number(value))
+		f := o.formatOf(rtspwire.Number(value))
 		f.rtpmap = rest
 	case "fmtp":
-		f := o.formatOf(number(value))
+		f := o.formatOf(rtspwire.Number(value))
 		f.fmtp = rest
-		fmtps[number(value)] = rest
+		fmtps[rtspwire.Number(value)] = rest
 	}
 }
 
@@ -165,7 +167,7 @@ func (d *description) targetOf(track *offer) string {
 // split returns the encoding name in upper case, the clock rate and the channels. Those may be 0.
 func (f format) split() (name string, rate, channels int) {
 	parts := strings.Split(f.rtpmap+"//", "/")
-	return strings.ToUpper(strings.TrimSpace(parts[0])), number(parts[1]), number(parts[2])
+	return strings.ToUpper(strings.TrimSpace(parts[0])), rtspwire.Number(parts[1]), rtspwire.Number(parts[2])
 }
 
 // displayName never returns the camera's own text, which could repeat a secret.

@@ -7,6 +7,8 @@ import (
 	"net"
 	"net/http"
 	"syscall"
+
+	"srsx/proxy/transport/rtspwire"
 )
 
 // Error is a failure with the operator's next step. It holds no secret, and no text of the camera.
@@ -56,14 +58,14 @@ type refusalError struct {
 func (e refusalError) Error() string { return fmt.Sprint("status ", e.status) }
 
 // refusalOf returns nil for success.
-func refusalOf(answer message) error {
-	switch answer.status / 100 {
+func refusalOf(answer rtspwire.Message) error {
+	switch answer.Status / 100 {
 	case 2:
 		return nil
 	case 3:
-		return refusalError{answer.status, answer.header.Get("Location")}
+		return refusalError{answer.Status, answer.Header.Get("Location")}
 	default:
-		return refusalError{status: answer.status}
+		return refusalError{status: answer.Status}
 	}
 }
 

@@ -21,6 +21,7 @@ import (
 	"github.com/pion/srtp/v3"
 
 	"srsx/proxy/media/aac"
+	"srsx/proxy/transport/rtspwire"
 	"srsx/test/kit/clips"
 )
 
@@ -238,7 +239,7 @@ func (v *visit) setUp(x *exchange) {
 	_, channels, _ := strings.Cut(x.header.Get("Transport"), "interleaved=")
 	isVideo := x.target == v.spell(cmp.Or(v.videoTarget, "{address}/picture"))
 	if isVideo || strings.HasSuffix(x.target, "sound") {
-		v.channels[isVideo] = number(channels)
+		v.channels[isVideo] = rtspwire.Number(channels)
 	} else if !strings.HasSuffix(x.target, "other") {
 		x.status = "404 Not Found"
 	}

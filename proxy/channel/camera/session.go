@@ -1,7 +1,6 @@
 package camera
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +10,8 @@ import (
 	"os"
 	"strings"
 	"time"
+
+	"srsx/proxy/transport/rtspwire"
 )
 
 // slowestKeepAlive is less than half of RTSP's default timeout, since some cameras do not tell their shorter one.
@@ -28,10 +29,10 @@ type session struct {
 	ctx     context.Context //nolint:containedctx // interrupts reads and writes
 	socket  *batchedConn
 	conn    net.Conn // the socket, or TLS over it
-	wire    wire
+	wire    rtspwire.Reader
 	timeout *time.Timer // ends ctx; each request starts it again, until the first picture
 
-	login      login
+	login      rtspwire.Login
 	isLoggedIn bool // the camera has accepted the password
 	mayRepeat  bool // the last request, if the camera asks for a login
 
@@ -52,11 +53,10 @@ func dial(ctx context.Context, dialer Dialer, address Address, timeout *time.Tim
 	}
 
 	s := &session{
-		ctx: ctx, socket: newBatchedConn(conn), timeout: timeout, login: login{secret: address.login}, base: address.target(),
+		ctx: ctx, socket: newBatchedConn(conn), timeout: timeout, login: rtspwire.Login{Secret: address.login}, base: address.target(),
 		keepAliveMethod: "OPTIONS", keepAliveEvery: slowestKeepAlive,
 	}
 	s.conn = s.socket
-	s.wire.in = bufio.NewReader(s)
 
 	if address.Scheme == "rtsps" {
 		s.conn, err = startTLS(ctx, s.socket, address)
@@ -74,25 +74,25 @@ func dial(ctx context.Context, dialer Dialer, address Address, timeout *time.Tim
 }
 
 // ask returns the answer to a request. Any status but success is a [refusalError].
-func (s *session) ask(r request) (message, error) {
+func (s *session) ask(r request) (rtspwire.Message, error) {
 	s.timeout.Reset(answerTimeout)
 
 	err := s.send(r)
 	for err == nil {
-		var m message
+		var m rtspwire.Message
 		m, err = s.receive()
-		if err == nil && !m.isFrame() {
+		if err == nil && !m.IsFrame() {
 			return m, refusalOf(m)
 		}
 	}
 
-	return message{}, err
+	return rtspwire.Message{}, err
 }
 
 // send does not wait for the answer. A wrong password goes out only once, because cameras count those.
 func (s *session) send(r request) error {
 	s.last = r
-	s.mayRepeat = s.isLoggedIn || !s.login.canSign()
+	s.mayRepeat = s.isLoggedIn || !s.login.CanSign()
 
 	return s.write(r)
 }
@@ -103,8 +103,8 @@ func (s *session) write(r request) error {
 	if s.id != "" {
 		text += "Session: " + s.id + "\r\n"
 	}
-	if s.login.canSign() {
-		text += "Authorization: " + s.login.sign(r.method, r.target) + "\r\n"
+	if s.login.CanSign() {
+		text += "Authorization: " + s.login.Sign(r.method, r.target) + "\r\n"
 	}
 
 	_, err := io.WriteString(s.conn, text+"\r\n")
@@ -112,15 +112,18 @@ func (s *session) write(r request) error {
 }
 
 // receive returns the next frame or answer. It logs in, and answers the camera's own requests.
-func (s *session) receive() (message, error) {
+func (s *session) receive() (rtspwire.Message, error) {
 	for {
-		m, err := s.wire.next()
-		if err != nil || m.isFrame() {
+		m, err := s.wire.Read(s)
+		if errors.Is(err, rtspwire.ErrTooLong) {
+			return m, errLongAnswer
+		}
+		if err != nil || m.IsFrame() {
 			return m, err
 		}
 
 		isHandled := true
-		if m.method != "" {
+		if m.Method != "" {
 			err = s.answer(m)
 		} else {
 			isHandled, err = s.note(m)
@@ -131,33 +134,33 @@ func (s *session) receive() (message, error) {
 	}
 }
 
-func (s *session) answer(m message) error {
+func (s *session) answer(m rtspwire.Message) error {
 	status := "501 Not Implemented"
-	if m.method == "OPTIONS" || m.method == "GET_PARAMETER" {
+	if m.Method == "OPTIONS" || m.Method == "GET_PARAMETER" {
 		status = "200 OK"
 	}
 
-	_, err := fmt.Fprintf(s.conn, "RTSP/1.0 %s\r\nCSeq: %d\r\n\r\n", status, number(m.header.Get("CSeq")))
+	_, err := fmt.Fprintf(s.conn, "RTSP/1.0 %s\r\nCSeq: %d\r\n\r\n", status, rtspwire.Number(m.Header.Get("CSeq")))
 	return err
 }
 
 // note keeps what an answer says about the session, and repeats the request if it lacked a fresh login.
-func (s *session) note(m message) (isRepeated bool, err error) {
-	s.isLoggedIn = s.isLoggedIn || (m.status == http.StatusOK && s.login.canSign())
-	s.login.read(m.header)
+func (s *session) note(m rtspwire.Message) (isRepeated bool, err error) {
+	s.isLoggedIn = s.isLoggedIn || (m.Status == http.StatusOK && s.login.CanSign())
+	s.login.Read(m.Header)
 
-	id, rest, _ := strings.Cut(m.header.Get("Session"), ";")
+	id, rest, _ := strings.Cut(m.Header.Get("Session"), ";")
 	if s.id == "" {
 		s.id = strings.TrimSpace(id)
 	}
-	if seconds := number(parameters(rest)["timeout"]); seconds > 0 {
+	if seconds := rtspwire.Number(rtspwire.Parameters(rest)["timeout"]); seconds > 0 {
 		s.keepAliveEvery = min(time.Duration(seconds)*time.Second/2, slowestKeepAlive)
 	}
-	if strings.Contains(m.header.Get("Public"), "GET_PARAMETER") {
+	if strings.Contains(m.Header.Get("Public"), "GET_PARAMETER") {
 		s.keepAliveMethod = "GET_PARAMETER"
 	}
 
-	if m.status != http.StatusUnauthorized || !s.mayRepeat || !s.login.canSign() {
+	if m.Status != http.StatusUnauthorized || !s.mayRepeat || !s.login.CanSign() {
 		return false, nil
 	}
 

@@ -15,6 +15,7 @@ import (
 	"srsx/proxy/media/codec"
 	"srsx/proxy/media/splice"
 	"srsx/proxy/origin/kind"
+	"srsx/proxy/transport/rtspwire"
 )
 
 // Source is one connection to a camera. Only its caller's goroutine reads the camera's bytes, so the caller can
@@ -188,7 +189,7 @@ func (s *Source) newTrack(o *offer) (t track, unreadable Error) {
 		case o.isVideo:
 			unreadable = errVideo(f.displayName())
 		case name == "MPEG4-GENERIC":
-			t.depacketizer = newAAC(&s.out, parameters(f.fmtp))
+			t.depacketizer = newAAC(&s.out, rtspwire.Parameters(f.fmtp))
 			unreadable = errBadSound
 		case (name == "PCMA" || name == "PCMU") && cmp.Or(rate, g711Rate) == g711Rate && channels <= 1:
 			t.depacketizer = newG711(&s.out, name)
@@ -234,8 +235,8 @@ func (s *Source) setUp(t track, o *offer, target string) error {
 		return err
 	}
 
-	if channels, isNamed := parameters(answer.header.Get("Transport"))["interleaved"]; isNamed {
-		t.channel = number(channels)
+	if channels, isNamed := rtspwire.Parameters(answer.Header.Get("Transport"))["interleaved"]; isNamed {
+		t.channel = rtspwire.Number(channels)
 	}
 	s.tracks = append(s.tracks, t)
 
@@ -245,9 +246,9 @@ func (s *Source) setUp(t track, o *offer, target string) error {
 func (s *Source) awaitPicture() error {
 	err := s.session.play()
 	for err == nil && len(s.out.queue) == 0 {
-		var m message
+		var m rtspwire.Message
 		m, err = s.receive()
-		if err == nil && !m.isFrame() && s.session.last.method == "PLAY" {
+		if err == nil && !m.IsFrame() && s.session.last.method == "PLAY" {
 			err = refusalOf(m)
 		}
 	}
@@ -257,16 +258,16 @@ func (s *Source) awaitPicture() error {
 }
 
 // receive reads one message, and gives a frame to its track.
-func (s *Source) receive() (message, error) {
+func (s *Source) receive() (rtspwire.Message, error) {
 	m, err := s.session.receive()
-	if err != nil || !m.isFrame() {
+	if err != nil || !m.IsFrame() {
 		return m, err
 	}
 
 	s.out.now = time.Now()
 	for _, t := range s.tracks {
-		if m.channel == t.channel {
-			t.receive(m.body)
+		if m.Channel == t.channel {
+			t.receive(m.Body)
 		}
 	}
 

@@ -11,6 +11,8 @@ import (
 	"github.com/bluenviron/gortsplib/v5/pkg/mikey"
 	"github.com/bluenviron/gortsplib/v5/pkg/ntp"
 	"github.com/pion/srtp/v3"
+
+	"srsx/proxy/transport/rtspwire"
 )
 
 // Some cameras encrypt their packets a second time, with SRTP (RFC 3711) and AES-128.
@@ -37,12 +39,12 @@ func keysOfSDES(crypto string) (*srtp.Context, error) {
 
 // setUpMIKEY repeats a SETUP with an exchange of keys (RFC 4567). The camera chooses the key for what it sends.
 // Axis refuses that with status 463, and then uses the client's key if that has an identifier.
-func (s *session) setUpMIKEY(setUp request, o *offer) (message, *srtp.Context, error) {
+func (s *session) setUpMIKEY(setUp request, o *offer) (rtspwire.Message, *srtp.Context, error) {
 	const keyManagementFailure = 463
 
 	own := &mikey.SubPayloadKeyData{Type: mikey.SubPayloadKeyDataTypeTEK, KeyData: randomBytes(keySize + saltSize)}
 	answer, err := s.ask(withKey(setUp, own))
-	offered := decodeBase64(cmp.Or(strings.Trim(parameters(answer.header.Get("KeyMgmt"))["data"], `"`), o.keyManagement))
+	offered := decodeBase64(cmp.Or(strings.Trim(rtspwire.Parameters(answer.Header.Get("KeyMgmt"))["data"], `"`), o.keyManagement))
 
 	refused, _ := errors.AsType[refusalError](err)
 	if refused.status == keyManagementFailure {

@@ -12,6 +12,7 @@ import (
 	"srsx/proxy/media/codec"
 	"srsx/proxy/media/splice"
 	"srsx/proxy/media/tag"
+	"srsx/proxy/transport/rtspwire"
 )
 
 const (
@@ -53,7 +54,7 @@ func newVideo(out *output, name string, f format) *video {
 	out.video.rate = cmp.Or(rate, 90_000)
 	v := &video{out: out, sets: parameterSets{codec: name}}
 
-	fmtp := parameters(f.fmtp)
+	fmtp := rtspwire.Parameters(f.fmtp)
 	for _, key := range []string{"sprop-vps", "sprop-sps", "sprop-parameter-sets", "sprop-pps"} {
 		for text := range strings.SplitSeq(fmtp[key], ",") {
 			for unit := range unitsOf(decodeBase64(text)) {

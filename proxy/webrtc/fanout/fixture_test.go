@@ -9,8 +9,8 @@ import (
 	"github.com/pion/rtp"
 	"github.com/pion/srtp/v3"
 
+	"srsx/proxy/media/packet"
 	"srsx/proxy/transport/datagram"
-	"srsx/proxy/webrtc/packet"
 	"srsx/proxy/webrtc/sdp"
 	"srsx/test/kit/proxytest"
 )

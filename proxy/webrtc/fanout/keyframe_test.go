@@ -3,7 +3,7 @@ package fanout
 import (
 	"testing"
 
-	"srsx/proxy/webrtc/packet"
+	"srsx/proxy/media/packet"
 )
 
 func TestKeyFrameDetection(t *testing.T) {

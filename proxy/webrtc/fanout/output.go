@@ -5,7 +5,7 @@ import (
 	"math"
 	"math/rand/v2"
 
-	"srsx/proxy/webrtc/packet"
+	"srsx/proxy/media/packet"
 )
 
 // catchUpSpeed is how much faster than real time a new viewer plays from the last key frame.

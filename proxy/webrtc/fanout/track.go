@@ -7,7 +7,7 @@ import (
 
 	"github.com/pion/rtp"
 
-	"srsx/proxy/webrtc/packet"
+	"srsx/proxy/media/packet"
 	"srsx/proxy/webrtc/sdp"
 )
 

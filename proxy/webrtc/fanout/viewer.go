@@ -10,9 +10,9 @@ import (
 
 	"github.com/pion/rtcp"
 
+	"srsx/proxy/media/packet"
 	"srsx/proxy/panics"
 	"srsx/proxy/transport/datagram"
-	"srsx/proxy/webrtc/packet"
 	"srsx/proxy/webrtc/sdp"
 	"srsx/proxy/webrtc/secure"
 )

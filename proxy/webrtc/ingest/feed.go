@@ -9,9 +9,9 @@ import (
 	"github.com/pion/rtcp"
 	"github.com/pion/rtp"
 
+	"srsx/proxy/media/packet"
 	"srsx/proxy/session/failover"
 	"srsx/proxy/transport/datagram"
-	"srsx/proxy/webrtc/packet"
 	"srsx/proxy/webrtc/secure"
 )
 

@@ -22,10 +22,10 @@ import (
 	"srsx/lb/jobs"
 	"srsx/proxy"
 	"srsx/proxy/media/describe"
+	"srsx/proxy/media/packet"
 	"srsx/proxy/session/failover"
 	"srsx/proxy/session/follow"
 	"srsx/proxy/transport/datagram"
-	"srsx/proxy/webrtc/packet"
 	"srsx/proxy/webrtc/sdp"
 	"srsx/proxy/webrtc/secure"
 )

@@ -9,7 +9,7 @@ import (
 	"github.com/pion/rtcp"
 	"github.com/pion/rtp"
 
-	"srsx/proxy/webrtc/packet"
+	"srsx/proxy/media/packet"
 	"srsx/proxy/webrtc/sdp"
 )
 

@@ -1,4 +1,4 @@
-package camera
+package rtspwire
 
 import (
 	"crypto/md5"
@@ -24,17 +24,17 @@ const (
 	digestMD5
 )
 
-// login answers Basic (RFC 7617) and Digest (RFC 7616, section 3.4).
-type login struct {
-	secret string // USER:PASSWORD; may be empty
+// Login answers Basic (RFC 7617) and Digest (RFC 7616, section 3.4).
+type Login struct {
+	Secret string // USER:PASSWORD; may be empty
 
 	way       int
 	challenge map[string]string
 	count     int // of requests with this nonce
 }
 
-// read takes the best challenge of an answer, or its next nonce.
-func (l *login) read(header textproto.MIMEHeader) {
+// Read takes the best challenge of an answer, or its next nonce.
+func (l *Login) Read(header textproto.MIMEHeader) {
 	best := noLogin
 	for _, offer := range header.Values("WWW-Authenticate") {
 		way, challenge := parseChallenge(offer)
@@ -53,7 +53,7 @@ func (l *login) read(header textproto.MIMEHeader) {
 	}
 }
 
-func (l *login) use(way int, challenge map[string]string) {
+func (l *Login) use(way int, challenge map[string]string) {
 	if challenge["nonce"] != l.challenge["nonce"] {
 		l.count = 0
 	}
@@ -83,11 +83,12 @@ func parseChallenge(offer string) (way int, values map[string]string) {
 	}
 }
 
-func (l *login) canSign() bool { return l.secret != "" && l.way != noLogin }
+// CanSign reports whether there are a secret and a challenge.
+func (l *Login) CanSign() bool { return l.Secret != "" && l.way != noLogin }
 
-// sign returns the value of Authorization. It quotes each value but nc, as ffmpeg does.
-func (l *login) sign(method, target string) string {
-	user, password, _ := strings.Cut(l.secret, ":")
+// Sign returns the value of Authorization. It quotes each value but nc, as ffmpeg does.
+func (l *Login) Sign(method, target string) string {
+	user, password, _ := strings.Cut(l.Secret, ":")
 	if l.way == basic {
 		return "Basic " + base64.StdEncoding.EncodeToString([]byte(user+":"+password))
 	}
@@ -123,7 +124,7 @@ func (l *login) sign(method, target string) string {
 // quoted escapes nothing, since cameras know no escapes.
 func quoted(name, value string) string { return name + `="` + value + `"` }
 
-func (l *login) hash(parts ...string) string {
+func (l *Login) hash(parts ...string) string {
 	digest := md5.New()
 	if l.way == digestSHA256 {
 		digest = sha256.New()

@@ -1,4 +1,4 @@
-// Package packet reads RTP packets (RFC 3550) that this peer has decrypted.
+// Package packet reads RTP packets (RFC 3550) without encryption.
 package packet
 
 import (
