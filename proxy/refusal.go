@@ -29,6 +29,10 @@ var (
 	ErrRefused     = errors.New("refused by the origin")
 )
 
+// ErrLoginNeeded is an origin's challenge to a client that has shown no password. Clients of RTSP always start that way,
+// so it says nothing about the origin's health.
+var ErrLoginNeeded = fmt.Errorf("%w: %w", ErrRefused, Refusal{Status: http.StatusUnauthorized, Reason: "a password is needed"})
+
 // ErrUpstreamStops replaces the [ErrShutdown] of a peer that is this one's origin. That peer has said nothing about
 // the client, so the session fails over as after a crash.
 var ErrUpstreamStops = fmt.Errorf("%w: it is shutting down", ErrUnreachable)

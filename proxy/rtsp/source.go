@@ -19,6 +19,13 @@ type Feed interface {
 	// Description returns the SDP, with one media section for each track. The server adds the control attributes.
 	Description() []byte
 
+	// Start comes once before Next, and chooses the first key frame. By UDP, a large cached GOP would overflow the
+	// player's socket.
+	Start(byUDP bool)
+
+	// Backlog returns the bytes of media that wait for Next. Any goroutine may call it.
+	Backlog() int
+
 	// Next waits for media, and returns all that is there. Each buffer holds whole interleaved frames (RFC 2326,
 	// section 10.12), with the RTP of track n on channel 2n and its RTCP on channel 2n+1. The caller does not change
 	// the buffers, so players may share them, and does not use them after the next call. io.EOF ends the stream.

@@ -35,6 +35,7 @@ var proxyOrder = []folder{
 	{"channel/channelview", []string{contract}},
 	{"channel", []string{"edge", "channel/channelview"}},
 	{"rtmp", []string{"edge"}},
+	{"rtsp", []string{"edge"}},
 	{"srt", []string{"edge"}},
 	{"webrtc", []string{"edge"}},
 	{"http/live", []string{"edge"}},

@@ -43,6 +43,7 @@ type Config struct {
 	RTC       string    `flag:"rtc" env:"PROXY_WEBRTC_SERVER" default:"18000" as:"listener" help:"WebRTC media, UDP and TCP"`
 	SRT       string    `flag:"srt" env:"PROXY_SRT_SERVER" default:"20080" as:"listener" help:"SRT, over UDP"`
 	RTSP      Addresses `flag:"rtsp" env:"PROXY_RTSP_SERVER" default:"off" as:"listeners" help:"RTSP"`
+	RTSPUDP   string    `flag:"rtsp-udp" env:"PROXY_RTSP_UDP" default:"32768-60999" as:"rtp-ports" help:"range of ports for RTSP clients that use UDP; off makes them use TCP"`
 	SystemAPI string    `flag:"system-api" env:"PROXY_SYSTEM_API" default:"12025" as:"listener" help:"registration, system API and metrics"`
 	Cluster   string    `flag:"cluster" env:"PROXY_CLUSTER" default:"12026" as:"listener" help:"cluster port, TCP; only in a cluster"`
 	Gossip    string    `flag:"gossip" env:"PROXY_GOSSIP" default:"12027" as:"listener" help:"gossip port, TCP and UDP; only in a cluster"`

@@ -15,6 +15,7 @@ import (
 	"srsx/cluster/transport/keyring"
 	"srsx/lb"
 	"srsx/proxy/inet"
+	"srsx/proxy/rtsp"
 	"srsx/proxy/srt"
 	"srsx/proxy/transport/certs"
 	"srsx/proxy/webrtc"
@@ -43,6 +44,7 @@ func syntaxOf(tag string) syntax {
 		"https":     {parse: checked(checkHTTPS)},
 		"listener":  {parse: typed(parseListener), allowEmpty: true, hint: " (port or ip:port, off disables)"},
 		"listeners": {parse: typed(parseListeners), allowEmpty: true, hint: " (ports or ip:port, with commas; off disables)"},
+		"rtp-ports": {parse: anyCase(checked(checkRTPPorts))},
 
 		"secret":      secret(acceptAny),
 		"streamid":    secret(srt.CheckStreamID), // it may hold a key
@@ -235,4 +237,9 @@ func parseLevel(text string) (any, error) {
 	var level slog.Level
 	err := cmp.Or(oneOf("debug info warn error")(text), level.UnmarshalText([]byte(text)))
 	return level, err
+}
+
+func checkRTPPorts(text string) error {
+	_, err := rtsp.ParsePorts(text)
+	return err
 }

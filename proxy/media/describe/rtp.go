@@ -62,6 +62,8 @@ func parseFormat(entry string) (f payloadFormat, ok bool) {
 	case "OPUS": // SDP always claims two channels for it (RFC 7587, section 7)
 		f.codec = codec.Opus
 		return f, true
+	case "MPEG4-GENERIC", "MP4A-LATM":
+		f.codec = codec.AAC
 	case "PCMA":
 		f.codec = codec.PCMA
 	case "PCMU":

@@ -19,6 +19,10 @@ func (r *Router) noteRefusal(req proxy.Request, err error) {
 
 // noteOutcome records the end of a session, for srsx status and for the report of a drain.
 func (r *Router) noteOutcome(e *sessions.Entry, used proxy.Usage, err error) {
+	if errors.Is(err, proxy.ErrLoginNeeded) {
+		return
+	}
+
 	cause := err
 	if e.IsTurnedAway(err) { // unlike a new client, it has no wrong key
 		cause = fmt.Errorf("%w, and at the next one: %w", proxy.ErrOriginLost, err)

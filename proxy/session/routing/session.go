@@ -194,7 +194,7 @@ func (s *session) End(err error) {
 		}
 		s.release()
 		s.leaseMu.Unlock()
-		if held {
+		if held && !errors.Is(err, proxy.ErrLoginNeeded) {
 			s.noteEnd(lease.Origin, err)
 		}
 		s.router.finish(s, used, err)

@@ -16,6 +16,7 @@ import (
 	"srsx/proxy/http/hls/link"
 	"srsx/proxy/http/httpstream"
 	"srsx/proxy/rtmp"
+	"srsx/proxy/rtsp"
 	"srsx/proxy/session/access"
 	"srsx/proxy/session/identify"
 	"srsx/proxy/session/owner"
@@ -97,6 +98,10 @@ func (e Explainer) requestOf(address string, asked proxy.Request) (proxy.Request
 	switch scheme, _, _ := strings.Cut(strings.ToLower(address), "://"); scheme {
 	case "rtmp", "rtmps":
 		return rtmp.RequestOf(rtmp.Config{VHosts: e.VHosts, Keys: e.Keys()}, address, asked.Direction())
+	case "rtsp", "rtsps":
+		request, err := rtsp.RequestOf(rtsp.Config{VHosts: e.VHosts, Keys: e.Keys()}, address)
+		request.Publish = asked.Publish
+		return request, err
 	case "srt":
 		_, id, _ := strings.Cut(address, "streamid=")
 		id, _, _ = strings.Cut(id, "&") // the caller's own options follow

@@ -1,0 +1,301 @@
+package rtsp
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"io"
+	"net"
+	"net/http"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"srsx/proxy"
+	"srsx/proxy/session/streamkey"
+	"srsx/proxy/transport/listen"
+	"srsx/proxy/transport/rtspwire"
+)
+
+// client is one connection, with at most one session. Once media flows, the lock of its [exchange] guards it.
+type client struct {
+	config     *Config
+	conn       net.Conn
+	in         rtspwire.Reader
+	addr       netip.AddrPort // the real client, if a trusted proxy named it
+	acceptedAt time.Time
+	attempts   int   // see maxAttempts
+	refusal    error // for the log: of the last request, unless a session has logged it
+
+	// From DESCRIBE or ANNOUNCE on.
+	identity
+	session   proxy.Session
+	stopWatch func() bool // of the session's context
+	sessionID string
+	base      string      // of the URLs of a player's tracks
+	media     description // as the client knows it
+	origin    *originConn // the first one; nil with a feed
+	feed      Feed
+	routes    []route // by channel
+
+	isStarted bool
+	isPaused  bool
+}
+
+// run returns why the client's session has ended.
+func (c *client) run(ctx context.Context) error {
+	err := c.negotiate(ctx)
+	if err != nil {
+		return err
+	}
+
+	c.stopWatch()
+	_ = c.conn.SetDeadline(time.Time{}) // the relay reports a closed connection
+
+	return newExchange(c).run() //nolint:contextcheck // the session's context comes from ctx
+}
+
+// negotiate answers requests until PLAY or RECORD has succeeded.
+func (c *client) negotiate(ctx context.Context) error {
+	defer context.AfterFunc(ctx, c.interrupt)()
+
+	_ = c.conn.SetDeadline(c.acceptedAt.Add(setupTimeout)) // the read reports a closed connection
+	input := io.LimitReader(c.conn, maxSetupSize)
+
+	for n := 0; n < maxRequests && c.attempts <= maxAttempts; n++ {
+		m, err := c.in.Read(input)
+		if listen.IsTimeout(err) {
+			return errSlowTalk
+		}
+		if err != nil {
+			return err
+		}
+		if m.Method == "" {
+			continue
+		}
+
+		a, refusal := c.handle(ctx, &m)
+		_, err = c.conn.Write(a.appendTo(nil, &m, refusal))
+
+		switch {
+		case err != nil || c.isStarted:
+			return err
+		case m.Method == "TEARDOWN":
+			return errTeardown
+		case errors.Is(refusal, errTunnel):
+			return refusal
+		}
+	}
+
+	return errTooMany
+}
+
+func (c *client) interrupt() { _ = c.conn.Close() }
+
+// handle answers a request before the start. It may wait for the gate and for the origin.
+func (c *client) handle(ctx context.Context, m *rtspwire.Message) (a answer, err error) {
+	c.refusal = nil
+
+	switch {
+	case strings.HasPrefix(m.Version, "HTTP/"):
+		err = errTunnel
+	case m.Version != "RTSP/1.0":
+		err = errVersion
+	case m.Header.Get("Require") != "": // such as the back channel of ONVIF; the client then asks without it
+		a.header = []string{"Unsupported: " + m.Header.Get("Require")}
+		err = errOption
+	case m.Method == "DESCRIBE" || m.Method == "ANNOUNCE":
+		err = c.admit(ctx, m)
+		if err == nil {
+			return c.releaseOnError(c.open(c.session.Context(), m)) //nolint:contextcheck // it comes from ctx
+		}
+	case m.Method == c.startMethod() && slices.ContainsFunc(c.routes, route.isSetUp):
+		return c.releaseOnError(c.start(c.session.Context())) //nolint:contextcheck // as above
+	default:
+		a, err = c.control(m)
+	}
+
+	c.refusal = err
+
+	return a, err
+}
+
+// control answers the requests that need no origin, before and after the start. It does not block.
+func (c *client) control(m *rtspwire.Message) (answer, error) {
+	switch m.Method {
+	case "OPTIONS":
+		return answer{header: []string{"Public: OPTIONS, DESCRIBE, ANNOUNCE, SETUP, PLAY, RECORD, PAUSE, GET_PARAMETER, TEARDOWN"}}, nil
+	case "GET_PARAMETER", "SET_PARAMETER", "TEARDOWN": // the first two are keepalives
+		return c.inSession(), nil
+	case "SETUP":
+		return c.setUp(m)
+	case "PAUSE", "PLAY", "RECORD", "DESCRIBE", "ANNOUNCE":
+		isPause := m.Method == "PAUSE"
+		if !c.isStarted || (!isPause && m.Method != c.startMethod()) {
+			return answer{}, errOrder
+		}
+
+		c.isPaused = isPause
+
+		return c.inSession(), nil
+	default:
+		return answer{}, errMethod
+	}
+}
+
+func (c *client) startMethod() string {
+	if c.request.Publish {
+		return "RECORD"
+	}
+
+	return "PLAY"
+}
+
+// inSession returns an answer that names the session. The ID grants nothing: a session belongs to its connection.
+func (c *client) inSession(header ...string) answer {
+	if c.session != nil {
+		header = append(header, "Session: "+c.sessionID+";timeout=60")
+	}
+
+	return answer{header: header}
+}
+
+// admit takes the client through the gate. It ends an earlier session of the connection.
+func (c *client) admit(ctx context.Context, m *rtspwire.Message) (err error) {
+	c.release(nil)
+
+	c.attempts++
+	if c.attempts > maxAttempts {
+		return &proxy.LimitError{Limit: "attempts of one connection", PerClient: true}
+	}
+
+	c.identity, err = identifyClient(c.config, m.Target, http.Header(m.Header))
+	if err != nil {
+		return err
+	}
+
+	c.pull.Client = c.addr
+	c.request.Client = c.addr
+	c.request.Connected = c.acceptedAt
+	c.request.Publish = m.Method == "ANNOUNCE"
+	c.request.Shared = !c.request.Publish && c.config.Source != nil
+	c.request.Movable = !c.request.Shared
+
+	if c.request.Publish {
+		c.media, err = parseDescription(string(m.Body))
+		c.media.text = streamkey.RemoveAll(c.media.text) // an encoder may use its URL as the title
+	}
+	if err != nil {
+		return err
+	}
+
+	session, err := c.config.Opener.Open(ctx, c.request)
+	if err != nil {
+		return err
+	}
+
+	c.session = session
+	c.sessionID = rand.Text()[:16]
+	c.stopWatch = context.AfterFunc(session.Context(), c.interrupt) //nolint:contextcheck // it comes from ctx
+
+	return nil
+}
+
+// open answers DESCRIBE or ANNOUNCE of an admitted client.
+func (c *client) open(ctx context.Context, m *rtspwire.Message) (a answer, err error) {
+	if c.request.Shared {
+		c.media, err = c.openFeed(ctx)
+	} else {
+		c.origin, err = c.openOrigin(ctx, c.session)
+	}
+	if err != nil {
+		return a, err
+	}
+
+	if c.origin != nil && !c.request.Publish {
+		c.media = c.origin.media
+	}
+
+	c.routes = make([]route, 2*len(c.media.tracks))
+	if c.request.Publish {
+		return a, nil
+	}
+
+	path, _, _ := strings.Cut(m.Target, "?")
+	c.base = strings.TrimSuffix(path, "/") + "/"
+	c.media, err = parseDescription(c.media.text) // for the controls that the player gets
+
+	return answer{header: []string{"Content-Base: " + c.base}, sdp: c.media.text}, err
+}
+
+// start answers the first PLAY or RECORD.
+func (c *client) start(ctx context.Context) (answer, error) {
+	a := c.inSession("Range: npt=0.000-")
+
+	if c.origin != nil {
+		info, err := c.origin.start(ctx)
+		if err != nil {
+			return answer{}, err
+		}
+
+		a.header = append(a.header, c.translateInfo(info)...)
+	}
+
+	c.isStarted = true
+
+	return a, nil
+}
+
+// translateInfo returns the origin's RTP-Info with the player's URLs. It aligns the tracks until the first sender reports.
+func (c *client) translateInfo(info string) (header []string) {
+	var entries []string
+
+	for entry := range strings.SplitSeq(info, ",") {
+		values := rtspwire.Parameters(entry)
+		index := c.origin.media.trackAt(values["url"])
+
+		if index >= 0 && c.routes[2*index].isSetUp() && values["seq"] != "" && values["rtptime"] != "" {
+			entries = append(entries, "url="+c.base+controlOf(index)+";seq="+values["seq"]+";rtptime="+values["rtptime"])
+		}
+	}
+
+	if entries == nil {
+		return nil
+	}
+
+	return []string{"RTP-Info: " + strings.Join(entries, ",")}
+}
+
+func (c *client) releaseOnError(a answer, err error) (answer, error) {
+	if err != nil {
+		err = cmp.Or(context.Cause(c.session.Context()), err)
+		c.release(err)
+	}
+
+	return a, err
+}
+
+// release ends the session, if there is one. The connection stays open.
+func (c *client) release(reason error) {
+	if c.session == nil {
+		return
+	}
+
+	c.stopWatch()
+	c.session.End(reason)
+	closeRoutes(c.routes)
+
+	if c.origin != nil {
+		_ = c.origin.conn.Close()
+	}
+	if c.feed != nil {
+		c.feed.Close()
+	}
+
+	c.session = nil
+	c.origin = nil
+	c.feed = nil
+	c.routes = nil
+}

@@ -1,0 +1,169 @@
+package rtsp_test
+
+import (
+	"errors"
+	"io"
+	"net/http"
+	"net/url"
+	"strings"
+	"testing"
+
+	"srsx/proxy"
+	"srsx/proxy/panics"
+	"srsx/proxy/transport/listen"
+	"srsx/test/kit/cameratest"
+	"srsx/test/kit/proxytest"
+	"srsx/test/kit/routertest"
+	"srsx/test/kit/rtsptest"
+	"srsx/test/kit/waittest"
+)
+
+const (
+	describe = "DESCRIBE rtsp://h/live/a RTSP/1.0\n\n"
+	setUp    = "SETUP rtsp://h/live/a/trackID=0 RTSP/1.0\nTransport: "
+	play     = describe + setUp + "RTP/AVP/TCP\n\nPLAY * RTSP/1.0\n\n"
+	record   = "ANNOUNCE rtsp://h/live/a RTSP/1.0\nContent-Length: 20\n\nm=audio 0 RTP/AVP 0\n" + setUp + "RTP/AVP/TCP\n\nRECORD * RTSP/1.0\n\n"
+)
+
+// dialogues has a part of the answers to each.
+var dialogues = map[string]string{
+	"GET /live/a HTTP/1.0\nx-sessioncookie: 1\n\n":     "HTTP/1.0 501 RTSP in an HTTP tunnel",
+	"POST /live/a HTTP/1.0\nContent-Length: 32767\n\n": "HTTP/1.0 501 RTSP in an HTTP tunnel",
+
+	"OPTIONS * RTSP/2.0\n\n":                             " 505 ",
+	"REDIRECT * RTSP/1.0\nCSeq: 5\n\n":                   " 501 the method is not supported\r\nCSeq: 5\r\n",
+	"DESCRIBE rtsp://h/live/a#b RTSP/1.0\n\n":            " 400 ",
+	"DESCRIBE rtsp://h/live/../a RTSP/1.0\n\n":           " 404 ",
+	"DESCRIBE rtsp://h/a RTSP/1.0\nRequire: back\n\n":    "Unsupported: back",
+	"DESCRIBE rtsp://h/a RTSP/1.0\nX-Srsx-Hop: peer\n\n": " 508 ",
+	"ANNOUNCE rtsp://h/a RTSP/1.0\n\n":                   " 400 the SDP",
+
+	strings.Repeat(describe, 5):                        " 429 ",
+	setUp + "RTP/AVP/TCP\n\n":                          " 455 ",
+	describe + "PLAY * RTSP/1.0\n\n":                   " 455 ",
+	describe + "SETUP rtsp://h/trackID=2 RTSP/1.0\n\n": " 404 ",
+
+	describe + setUp + "RTP/AVP;multicast\n\n":                  " 461 multicast",
+	describe + setUp + "RTP/AVP;client_port=53-54\n\n":          " 461 ",
+	describe + setUp + "RTP/SAVP,RTP/AVP/TCP;interleaved=8\n\n": "interleaved=8-9",
+	describe + setUp + "RTP/AVP/TCP;interleaved=255-256\n\n":    "interleaved=0-1",
+	describe + setUp + "RTP/AVP/TCP\n\nRECORD * RTSP/1.0\n\n":   " 455 ",
+
+	play + describe: " 455 ",
+	record + "$\x00\x00\x0d\x9f\x00ssttttSSRCx" + "PLAY * RTSP/1.0\n\n": " 455 ",
+}
+
+// talk sends a text, and returns all answers.
+func (s *site) talk(t *testing.T, text string) string {
+	t.Helper()
+
+	conn := rtsptest.Dial(t, s.addr).Conn
+	_, _ = io.WriteString(conn, text)
+	_ = listen.CloseWrite(conn)
+	answers, _ := io.ReadAll(conn)
+
+	return string(answers)
+}
+
+func TestEachRequestGetsAClearAnswer(t *testing.T) {
+	s, _ := startPlainSite(t)
+
+	for text, want := range dialogues {
+		if got := s.talk(t, text); !strings.Contains(got, want) || strings.Contains(got, "192.0.2.1") {
+			t.Errorf("%q gets %q; want %q, and no address of the origin", text, got, want)
+		}
+	}
+
+	if n := strings.Count(s.talk(t, strings.Repeat("OPTIONS * RTSP/1.0\n\n", 70)), "200 OK"); n != 64 {
+		t.Errorf("%d requests are answered before a start; want 64", n)
+	}
+}
+
+func FuzzDialogue(f *testing.F) {
+	for text := range dialogues {
+		f.Add(text)
+	}
+
+	s, _ := startPlainSite(f) // it has one client at a time, so a player gets no media
+
+	f.Fuzz(func(t *testing.T, text string) {
+		before := panics.Count()
+		s.talk(t, text)
+		waittest.Eventually(t, "the session ends", func() bool { return s.Sessions() == 0 })
+
+		if panics.Count() != before {
+			t.Error("the server has panicked")
+		}
+	})
+}
+
+func TestOriginGetsOnlyTheAdmittedName(t *testing.T) {
+	s, origin := startPlainSite(t)
+
+	c := rtsptest.Dial(t, s.addr)
+	succeed(t, c.Ask("DESCRIBE", "live//_definst_/a/?t=1"))
+	succeed(t, c.Ask("SETUP", "live/secret/trackID=1", "Transport: RTP/AVP/TCP;interleaved=6-7"))
+	succeed(t, c.Ask("PLAY", "live/secret"))
+
+	want := strings.ReplaceAll("OPTIONS @\nDESCRIBE @\nSETUP @/trackID=0\nSETUP @/trackID=1\nPLAY @", "@", "rtsp://host/live/a?t=1")
+	if got := origin.Requests(); !strings.HasPrefix(got, want) {
+		t.Errorf("the origin got\n%s\nwant\n%s", got, want)
+	}
+
+	s.encoder(t, "live/a").Send(1, "")
+	if p := nextPacket(t, c, 6); string(p.Payload) != "silence" {
+		t.Errorf("a player of the sound gets %q", p.Payload)
+	}
+}
+
+func TestOriginsOwnLogin(t *testing.T) {
+	camera := cameratest.Start(t, cameratest.Config{}) // it offers Digest
+	address, err := url.Parse(camera.Address)
+	require(t, err)
+
+	s := startSite(t, listen.Config{}, address.Host)
+	c := rtsptest.Dial(t, s.addr)
+
+	if m := c.Ask("DESCRIBE", "live/none"); m.Status != http.StatusUnauthorized || !strings.HasPrefix(m.Header.Get("WWW-Authenticate"), "Basic ") {
+		t.Errorf("without a password: %+v", m)
+	}
+
+	for login, want := range map[string]proxy.StatusError{"admin:wrong": 401, "admin:" + cameratest.Password: 404} {
+		c.Login = login
+		if err := c.Play("live/none"); !errors.Is(err, want) {
+			t.Errorf("%s gets %v; want %d", login, err, want)
+		}
+	}
+
+	if n := camera.Refusals.Load(); n != 1 {
+		t.Errorf("the origin counts %d wrong passwords; want 1", n)
+	}
+}
+
+func TestEncoderIsLostWithoutTeardown(t *testing.T) {
+	s, _ := startPlainSite(t)
+
+	succeed(t, s.encoder(t, "live/done").Ask("TEARDOWN", ""))
+	s.awaitLog(t, "live/done", "client done")
+
+	_ = s.encoder(t, "live/gone").Conn.Close()
+	s.awaitLog(t, "live/gone", proxy.ErrPublisherLost.Error())
+}
+
+func TestPanicEndsOneSession(t *testing.T) {
+	for _, method := range []string{"Dial", "Count"} {
+		t.Run(method, func(t *testing.T) {
+			proxytest.ExpectPanics(t)
+
+			s, origin := startPlainSite(t)
+			other := s.player(t, "live/other")
+
+			s.faulty.PanicIn(method)
+			_ = rtsptest.Dial(t, s.addr).Play("live/" + routertest.Victim)
+			origin.Send(0, rtsptest.Picture(1, ""))
+
+			s.RequireVictimEnded(t, 1)
+			nextPacket(t, other, 0)
+		})
+	}
+}

@@ -1,0 +1,70 @@
+package rtsp
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"srsx/lb"
+	"srsx/proxy/transport/rtspwire"
+)
+
+// openFeed joins a player to the pull of its stream.
+func (c *client) openFeed(ctx context.Context) (description, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, sourceTimeout, fmt.Errorf("%w: %w", errNoStream, lb.ErrNotFound))
+	defer cancel()
+
+	feed, err := c.config.Source.Open(ctx, c.session, c.pull)
+	if err != nil && ctx.Err() != nil {
+		err = context.Cause(ctx)
+	}
+	if err != nil {
+		return description{}, err
+	}
+
+	c.feed = feed
+
+	return parseDescription(string(feed.Description()))
+}
+
+// playFeed sends the feed until it ends. It takes nothing for a player that is behind, so the pull can skip ahead.
+func (x *exchange) playFeed() error {
+	byUDP := false
+	x.do(func() { byUDP = slices.ContainsFunc(x.routes, route.isUDP) })
+	x.feed.Start(byUDP)
+
+	for x.ctx.Err() == nil {
+		buffers, err := x.feed.Next(x.ctx)
+		if err != nil {
+			return err
+		}
+
+		for len(buffers) > 0 && x.ctx.Err() == nil {
+			x.do(func() { buffers = x.sendSome(buffers) })
+			x.awaitRoom()
+		}
+	}
+
+	return nil
+}
+
+// sendSome returns the buffers that would congest the connection. Those stay shared with other players.
+func (x *exchange) sendSome(buffers [][]byte) [][]byte {
+	for ; len(buffers) > 0 && x.sent < congestion; buffers = buffers[1:] {
+		for channel, packet := range rtspwire.Frames(buffers[0]).All {
+			x.send(channel, packet)
+		}
+	}
+
+	return buffers
+}
+
+func (x *exchange) awaitRoom() {
+	for x.toClient.socket.Backlog() >= congestion {
+		select {
+		case <-x.drained:
+		case <-x.ctx.Done():
+			return
+		}
+	}
+}

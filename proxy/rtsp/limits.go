@@ -1,0 +1,27 @@
+package rtsp
+
+import "time"
+
+// The dialogue before PLAY or RECORD.
+const (
+	setupTimeout = 30 * time.Second
+	maxSetupSize = 256 << 10 // bytes from the client
+	maxRequests  = 64
+	maxAttempts  = 4 // DESCRIBE or ANNOUNCE, so one connection cannot try many passwords
+	maxTracks    = 16
+
+	greetingTimeout = 3 * time.Second  // for an origin's first answer, so that the session fails over in time
+	answerTimeout   = 15 * time.Second // for the others; MediaMTX waits 10 s for a source on demand
+	sourceTimeout   = 5 * time.Second  // for the tracks of a pulled stream
+)
+
+// A running session.
+const (
+	keepAliveInterval  = 10 * time.Second // of a player at its origin
+	idleTimeout        = time.Minute      // for an encoder without media
+	originWriteTimeout = 10 * time.Second // shorter than a client's, because another origin may take over
+	lingerTimeout      = time.Second      // for the last bytes of a connection
+
+	congestion = 256 << 10 // unwritten bytes at which their source pauses
+	maxBacklog = 32 << 20  // unwritten bytes at which an origin is dropped
+)

@@ -1,0 +1,85 @@
+// Package rtsp serves encoders and players of RTSP 1.0 (RFC 2326).
+//
+// The server answers a client itself, and has a dialogue of its own with each origin. Only DESCRIBE and ANNOUNCE name a
+// stream, so no later request can reach another one. The [proxy.Opener] decides on access, and package follow on origins.
+//
+// A goroutine runs the dialogue up to PLAY or RECORD (dialogue.go). The relay's event loops then carry the packets
+// (relay.go). Inside the package, track n has its RTP on channel 2n and its RTCP on channel 2n+1.
+package rtsp
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"net"
+	"sync"
+	"time"
+
+	"srsx/proxy"
+	"srsx/proxy/inet"
+	"srsx/proxy/panics"
+	"srsx/proxy/ratelimit"
+	"srsx/proxy/session/identify"
+	"srsx/proxy/session/streamkey"
+	"srsx/proxy/transport/listen"
+	"srsx/proxy/transport/relay"
+)
+
+// Config of a [Server]. Zero values mean the defaults.
+type Config struct {
+	Opener proxy.Opener    // admits clients and finds origins; required
+	VHosts identify.VHosts // configured virtual hosts
+	Keys   streamkey.Keys  // default: none
+	NodeID string          // of this peer, in the hop mark
+	Log    *slog.Logger    // default: none
+	Engine *relay.Engine   // moves the media; default: one without a tick
+	Source Source          // serves players; default: each connects to the origin
+	UDP    Ports           // default: none, so all clients use TCP
+}
+
+// Server serves RTSP on one listener.
+type Server struct {
+	config   Config
+	refusals *ratelimit.RefusalLog
+}
+
+// NewServer returns a server.
+func NewServer(config Config) *Server {
+	config.Log = cmp.Or(config.Log, slog.New(slog.DiscardHandler))
+	config.Engine = cmp.Or(config.Engine, relay.New(0))
+
+	return &Server{config: config, refusals: ratelimit.NewRefusalLog(config.Log, "rtsp")}
+}
+
+// Serve accepts clients until ln is closed, then waits for them. Ending ctx disconnects them.
+func (s *Server) Serve(ctx context.Context, ln net.Listener) error {
+	var clients sync.WaitGroup
+	defer clients.Wait()
+
+	for {
+		conn, err := ln.Accept()
+		if errors.Is(err, net.ErrClosed) {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+
+		clients.Go(func() { s.serve(ctx, conn) })
+	}
+}
+
+// serve returns when the client has gone, and all that it held is released.
+func (s *Server) serve(ctx context.Context, conn net.Conn) {
+	defer panics.Recover(nil)
+	defer listen.SlotOf(conn).Release()
+	defer conn.Close()
+
+	c := &client{config: &s.config, conn: conn, addr: inet.AddrPortOf(conn.RemoteAddr()), acceptedAt: time.Now()}
+	c.release(panics.Call(func() error { return c.run(ctx) }))
+
+	if c.refusal != nil {
+		s.refusals.Log(c.addr, c.refusal)
+	}
+}

@@ -1,0 +1,118 @@
+package rtsptest
+
+import (
+	"context"
+	"net"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/pion/rtp"
+
+	"srsx/proxy/transport/rtspwire"
+)
+
+// Origin has one stream, at every path. It keeps its players without an encoder.
+type Origin struct {
+	Addr string
+	Kill func()
+
+	offset uint32
+
+	mu       sync.Mutex
+	players  map[net.Conn]bool // guarded by mu
+	requests []string          // guarded by mu
+}
+
+// StartOrigin runs an origin until the test ends. It adds offset to each SSRC, sequence number and timestamp.
+func StartOrigin(tb testing.TB, offset uint32) *Origin {
+	ln, err := new(net.ListenConfig).Listen(tb.Context(), "tcp", "127.0.0.1:0")
+	if err != nil {
+		tb.Fatal(err)
+	}
+
+	ctx, cancel := context.WithCancel(context.Background())
+	o := &Origin{Addr: ln.Addr().String(), offset: offset, players: make(map[net.Conn]bool)}
+	o.Kill = func() {
+		_ = ln.Close()
+		cancel()
+	}
+	tb.Cleanup(o.Kill)
+
+	go func() {
+		for conn, err := ln.Accept(); err == nil; conn, err = ln.Accept() {
+			context.AfterFunc(ctx, func() { _ = conn.Close() })
+			go o.serve(conn)
+		}
+	}()
+
+	return o
+}
+
+func (o *Origin) serve(conn net.Conn) {
+	defer conn.Close()
+
+	var in rtspwire.Reader
+	for m, err := in.Read(conn); err == nil; m, err = in.Read(conn) {
+		if m.IsFrame() {
+			o.Send(m.Channel, m.Body)
+		} else {
+			o.answer(conn, m)
+		}
+	}
+
+	o.mu.Lock()
+	defer o.mu.Unlock()
+
+	delete(o.players, conn)
+}
+
+func (o *Origin) answer(conn net.Conn, m rtspwire.Message) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+
+	o.requests = append(o.requests, strings.TrimSpace(m.Method+" "+m.Target+" "+m.Header.Get("Authorization")))
+	if m.Method == "PLAY" {
+		o.players[conn] = true
+	}
+
+	// The challenge makes a peer send any password that it may pass on.
+	lines := []string{"RTSP/1.0 200 OK", "Session: 1", `WWW-Authenticate: Basic realm="test"`}
+	_, _ = conn.Write(rtspwire.AppendText(nil, lines, map[string]string{"DESCRIBE": SDP}[m.Method]))
+}
+
+// Send gives all players a packet of RTP.
+func (o *Origin) Send(channel int, b []byte) {
+	var p rtp.Packet
+	if p.Unmarshal(b) != nil {
+		return
+	}
+
+	p.SSRC += o.offset
+	p.SequenceNumber += uint16(o.offset)
+	p.Timestamp += o.offset
+	b, _ = p.Marshal() // it was just read
+
+	o.mu.Lock()
+	defer o.mu.Unlock()
+
+	for conn := range o.players {
+		_, _ = conn.Write(rtspwire.AppendFrame(nil, channel, b))
+	}
+}
+
+// Players returns how many are connected.
+func (o *Origin) Players() int {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+
+	return len(o.players)
+}
+
+// Requests returns a line for each so far, with its method, URL and authorization.
+func (o *Origin) Requests() string {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+
+	return strings.Join(o.requests, "\n")
+}
