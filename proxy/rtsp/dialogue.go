@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/session/streamkey"
 	"srsx/proxy/transport/listen"
@@ -28,6 +29,8 @@ type client struct {
 	acceptedAt time.Time
 	attempts   int   // see maxAttempts
 	refusal    error // for the log: of the last request, unless a session has logged it
+
+	unpulled lb.Stream // the source has failed for it, so the player is relayed
 
 	// From DESCRIBE or ANNOUNCE on.
 	identity
@@ -109,7 +112,7 @@ func (c *client) handle(ctx context.Context, m *rtspwire.Message) (a answer, err
 	case m.Method == "DESCRIBE" || m.Method == "ANNOUNCE":
 		err = c.admit(ctx, m)
 		if err == nil {
-			return c.releaseOnError(c.open(c.session.Context(), m)) //nolint:contextcheck // it comes from ctx
+			return c.openOrRelay(ctx, m)
 		}
 	case m.Method == c.startMethod() && slices.ContainsFunc(c.routes, route.isSetUp):
 		return c.releaseOnError(c.start(c.session.Context())) //nolint:contextcheck // as above
@@ -180,7 +183,7 @@ func (c *client) admit(ctx context.Context, m *rtspwire.Message) (err error) {
 	c.request.Client = c.addr
 	c.request.Connected = c.acceptedAt
 	c.request.Publish = m.Method == "ANNOUNCE"
-	c.request.Shared = !c.request.Publish && c.config.Source != nil
+	c.request.Shared = !c.request.Publish && c.config.Source != nil && c.unpulled != c.request.Stream
 	c.request.Movable = !c.request.Shared
 
 	if c.request.Publish {

@@ -9,6 +9,23 @@ import (
 	"srsx/proxy/transport/rtspwire"
 )
 
+// openOrRelay is [client.open], but a player that the source cannot serve gets a second session, as at a proxy. By RTMP,
+// MediaMTX does not say whether it lacks the stream, wants a password, or cannot send the codecs.
+func (c *client) openOrRelay(ctx context.Context, m *rtspwire.Message) (answer, error) {
+	a, err := c.open(c.session.Context(), m) //nolint:contextcheck // it comes from ctx
+
+	hasSourceFailed := err != nil && c.request.Shared && c.session.Context().Err() == nil
+	if !hasSourceFailed || !c.config.Source.CanRelay() {
+		return c.releaseOnError(a, err)
+	}
+
+	c.release(err)
+	c.unpulled = c.request.Stream
+	c.attempts-- // it is still the same request
+
+	return c.handle(ctx, m)
+}
+
 // openFeed joins a player to the pull of its stream.
 func (c *client) openFeed(ctx context.Context) (description, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, sourceTimeout, fmt.Errorf("%w: %w", errNoStream, lb.ErrNotFound))

@@ -1,7 +1,6 @@
 package rtsp
 
 import (
-	"encoding/base64"
 	"net/http"
 	"regexp"
 	"strings"
@@ -72,7 +71,6 @@ func identifyClient(config *Config, url string, header http.Header) (id identity
 		id.login = login
 		id.request.Login = login
 		id.request.Bearer = password // it may be the key of a rule
-		id.pull.Authorization = "Basic " + base64.StdEncoding.EncodeToString([]byte(login))
 	}
 
 	return id, hop.Check(hops, config.NodeID)

@@ -12,6 +12,9 @@ type Source interface {
 	// Open joins an admitted player to its stream, and waits until the tracks are known. ctx bounds only that wait.
 	// [proxy.RefusalOf] translates the error. The caller must close the feed.
 	Open(ctx context.Context, session proxy.Session, r edge.Request) (Feed, error)
+
+	// CanRelay reports whether any origin has an RTSP port, for a player whose Open has failed.
+	CanRelay() bool
 }
 
 // Feed is the media of one player. It is not safe for concurrent use.

@@ -35,7 +35,7 @@ func (a *agent) startServers(ctx context.Context) (err error) {
 		return err
 	}
 	a.startSRT(ctx)
-	a.startRTSP(ctx, engine)
+	a.startRTSP(ctx, engine, flvEdge)
 	a.startAPIs(ctx, api)
 	if a.config.Role.IsEdge() {
 		a.tasks.Go(func() error { a.site.EnforceDeadline(ctx, a.router.Table); return nil })

@@ -8,6 +8,7 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -28,13 +29,19 @@ var errNoTrack = proxy.Refusal{Status: http.StatusUnsupportedMediaType, Reason: 
 // Source is the [rtsp.Source] of an edge. It is safe for concurrent use.
 type Source struct {
 	edge     *edge.Edge
+	balancer lb.Balancer
 	log      *slog.Logger
 	warnings rate.Sometimes
 }
 
 // NewSource returns a source that shares the pulls of an edge for FLV and RTMP.
-func NewSource(e *edge.Edge, log *slog.Logger) *Source {
-	return &Source{edge: e, log: log, warnings: rate.Sometimes{First: 10, Interval: time.Minute}}
+func NewSource(e *edge.Edge, balancer lb.Balancer, log *slog.Logger) *Source {
+	return &Source{edge: e, balancer: balancer, log: log, warnings: rate.Sometimes{First: 10, Interval: time.Minute}}
+}
+
+// CanRelay implements [rtsp.Source].
+func (s *Source) CanRelay() bool {
+	return slices.ContainsFunc(s.balancer.Origins(), func(o lb.OriginStatus) bool { return len(o.Endpoints.RTSP) > 0 })
 }
 
 // Open implements [rtsp.Source].
