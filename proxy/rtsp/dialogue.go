@@ -208,7 +208,7 @@ func (c *client) open(ctx context.Context, m *rtspwire.Message) (a answer, err e
 	if c.request.Shared {
 		c.media, err = c.openFeed(ctx)
 	} else {
-		c.origin, err = c.openOrigin(ctx, c.session)
+		c.origin, err = c.openFirstOrigin(ctx)
 	}
 	if err != nil {
 		return a, err

@@ -140,6 +140,17 @@ func TestOriginsOwnLogin(t *testing.T) {
 	}
 }
 
+func TestPlayerWaitsOnlyForAChannelThatStarts(t *testing.T) {
+	s, origin := startPlainSite(t)
+	origin.Misses.Store(2)
+
+	if err := rtsptest.Dial(t, s.addr).Play("live/a"); !errors.Is(err, proxy.StatusError(http.StatusNotFound)) {
+		t.Errorf("got %v; want 404", err)
+	}
+
+	s.player(t, "live/starting")
+}
+
 func TestEncoderIsLostWithoutTeardown(t *testing.T) {
 	s, _ := startPlainSite(t)
 

@@ -52,7 +52,8 @@ func startSite(tb testing.TB, port listen.Config, origins ...string) *site {
 	ports, err := rtsp.ParsePorts("32768-60999")
 	require(tb, err)
 
-	s.addr = s.Serve(tb, port, rtsp.NewServer(rtsp.Config{Opener: s.faulty, NodeID: "peer", Log: s.Logger, UDP: ports}).Serve)
+	isStarting := func(stream lb.Stream) bool { return stream.Name == "starting" }
+	s.addr = s.Serve(tb, port, rtsp.NewServer(rtsp.Config{Opener: s.faulty, NodeID: "peer", Log: s.Logger, UDP: ports, IsStarting: isStarting}).Serve)
 
 	return s
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/lb/jobs"
 	"srsx/proxy"
 	"srsx/proxy/panics"
 	"srsx/proxy/transport/hop"
@@ -35,6 +36,20 @@ type originConn struct {
 	base      string // of the URLs of tracks
 	media     description
 	channels  []int // the origin's, by ours
+}
+
+// openFirstOrigin waits for a channel that is starting. MediaMTX answers 404 while it reads the first media.
+func (c *client) openFirstOrigin(ctx context.Context) (*originConn, error) {
+	const interval = 250 * time.Millisecond
+
+	for {
+		o, err := c.openOrigin(ctx, c.session)
+
+		isEarly := errors.Is(err, errNoStream) && c.config.IsStarting != nil && c.config.IsStarting(c.request.Stream)
+		if !isEarly || time.Since(c.acceptedAt) > answerTimeout || !jobs.Sleep(ctx, interval) {
+			return o, err
+		}
+	}
 }
 
 // openOrigin connects to the session's origin, and repeats DESCRIBE or ANNOUNCE. It reads only what is fixed for a session.

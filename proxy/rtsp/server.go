@@ -16,6 +16,7 @@ import (
 	"sync"
 	"time"
 
+	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/inet"
 	"srsx/proxy/panics"
@@ -36,6 +37,9 @@ type Config struct {
 	Engine *relay.Engine   // moves the media; default: one without a tick
 	Source Source          // serves players; default: each connects to the origin
 	UDP    Ports           // default: none, so all clients use TCP
+
+	// IsStarting reports whether a channel on demand has just been started, so that its players should wait. Optional.
+	IsStarting func(lb.Stream) bool
 }
 
 // Server serves RTSP on one listener.

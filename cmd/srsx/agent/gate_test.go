@@ -28,6 +28,7 @@ import (
 	"srsx/test/kit/agenttest"
 	"srsx/test/kit/mediatest"
 	"srsx/test/kit/rtctest"
+	"srsx/test/kit/rtsptest"
 	"srsx/test/kit/srttest"
 	"srsx/test/kit/waittest"
 )
@@ -115,7 +116,7 @@ func openVenue(t *testing.T, origin *stage, seed int, role, guard string, flags 
 		byHook:    fmt.Sprintf("access: {public: [/posters/*]}\nhooks: {on_play: [%q], timeout: 20s}", hook.URL),
 	}[guard]
 
-	v.startPeers(rules, append(flags, "-origin-pages", "-place-timeout", "20s", "-publisher-grace", "0", "-trusted", "127.0.0.1", "-static", v.folder))
+	v.startPeers(rules, append(flags, "-origin-pages", "-place-timeout", "20s", "-publisher-grace", "0", "-trusted", "127.0.0.1", "-static", v.folder, withRTSP))
 
 	v.encoderKey = v.newKey()
 	v.pass(time.Hour) // the first key locks the room
@@ -132,11 +133,11 @@ func (v *venue) startPeers(rules string, flags []string) {
 	switch v.role {
 	case "edge":
 		v.proxy = start()
-		v.front, _ = addEdge(t, v.proxy, "paris", "-trusted", "127.0.0.1", "-static", v.folder)
+		v.front, _ = addEdge(t, v.proxy, "paris", "-trusted", "127.0.0.1", "-static", v.folder, withRTSP)
 		awaitEdges(t, v.proxy, 1)
 	case "edge-without-token":
 		v.proxy = start()
-		v.front = agenttest.Start(t, agenttest.Options{Config: rules, Flags: []string{"-role", "edge", "-upstream", upstreamAt(v.proxy), "-trusted", "127.0.0.1", "-static", v.folder}})
+		v.front = agenttest.Start(t, agenttest.Options{Config: rules, Flags: []string{"-role", "edge", "-upstream", upstreamAt(v.proxy), "-trusted", "127.0.0.1", "-static", v.folder, withRTSP}})
 	case "member":
 		var seed string
 		v.proxy, seed = startMember(t, "a", v.stage.config()+rules, append(flags, "-bootstrap-expect", "1")...)
@@ -154,7 +155,7 @@ func (v *venue) startPeers(rules string, flags []string) {
 
 func upstreamAt(p *agenttest.Peer) string {
 	ports := url.Values{}
-	for _, name := range []string{"rtmp", "http", "api", "srt", "rtc"} {
+	for _, name := range []string{"rtmp", "http", "api", "srt", "rtc", "rtsp"} {
 		_, port, _ := net.SplitHostPort(p.AddrOf(name))
 		ports.Set(name, port)
 	}
@@ -338,9 +339,10 @@ func (v *venue) intrude() {
 	_, byRTMP := v.front.TryPublish(v.t, "room?"+query)
 	_, bySRT := srttest.Call(v.front.AddrOf("srt"), srttest.Publish("live/room")+","+strings.ReplaceAll(query, "&", ","), "")
 	_, byWHIP := rtctest.TryPublish(v.t, rtctest.Dial{URL: "http://" + v.front.API + "/rtc/v1/whip/?app=live&stream=room&" + query})
+	byRTSP := rtsptest.Dial(v.t, v.front.AddrOf("rtsp")).Publish("live/room?" + query)
 
-	if byRTMP == nil || bySRT == nil || byWHIP == nil {
-		v.t.Errorf("a viewer can publish: RTMP %v, SRT %v, WHIP %v", byRTMP, bySRT, byWHIP)
+	if byRTMP == nil || bySRT == nil || byWHIP == nil || byRTSP == nil {
+		v.t.Errorf("a viewer can publish: RTMP %v, SRT %v, WHIP %v, RTSP %v", byRTMP, bySRT, byWHIP, byRTSP)
 	}
 }
 

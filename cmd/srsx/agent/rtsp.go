@@ -10,7 +10,7 @@ import (
 func (a *agent) startRTSP(ctx context.Context, engine *relay.Engine) {
 	ports, _ := rtsp.ParsePorts(a.config.RTSPUDP) // validated
 	cfg := rtsp.Config{
-		Opener: a.router, VHosts: a.vhosts.With(a.balancer), Keys: a.guard.Keys(), NodeID: a.dir.NodeID(), Log: a.log,
+		Opener: a.router, VHosts: a.vhosts.With(a.balancer), Keys: a.guard.Keys(), NodeID: a.dir.NodeID(), Log: a.log, IsStarting: a.channels.IsStarting,
 		Engine: engine, UDP: ports,
 	}
 

@@ -16,15 +16,17 @@ import (
 	"srsx/test/kit/mediatest"
 	"srsx/test/kit/origintest"
 	"srsx/test/kit/rtctest"
+	"srsx/test/kit/rtsptest"
 	"srsx/test/kit/srttest"
 )
 
 // stage is an origin for all protocols. As SRS does, it keeps its viewers connected from one show to the next. All
 // that it sends says which show it is of: by a label such as "show-2", or for WebRTC by its time.
 type stage struct {
-	tcp *origintest.Origin
-	srt *srttest.Origin
-	rtc *rtctest.Origin
+	tcp  *origintest.Origin
+	srt  *srttest.Origin
+	rtc  *rtctest.Origin
+	rtsp *rtsptest.Origin
 
 	protocols []string // that it has media for
 
@@ -45,15 +47,18 @@ var showLabel = regexp.MustCompile(`show-[1-9]`)
 func startStage(t *testing.T) *stage {
 	t.Helper()
 
-	s := &stage{srt: srttest.StartOrigin(t, srttest.OriginConfig{}), rtc: rtctest.Start(t, rtctest.Config{}), protocols: []string{"rtmp", "flv", "ts"}}
+	s := &stage{srt: srttest.StartOrigin(t, srttest.OriginConfig{}), rtc: rtctest.Start(t, rtctest.Config{}), protocols: []string{"rtmp", "flv", "ts", "rtsp"}}
 	s.tcp = origintest.Start(t, origintest.Config{Script: origintest.Script{HTTP: s.answer}})
+	s.rtsp = rtsptest.StartOrigin(t, 0)
+
+	go s.feed(t.Context(), func(show int, _ []byte) { s.rtsp.Send(0, rtsptest.Picture(0, fmt.Sprint("show-", show))) })
 
 	return s
 }
 
 func (s *stage) config() string {
-	return fmt.Sprintf("origins: [{id: o, kind: srs, rtmp: [%q], http: [%q], srt: [%q], api: [%q], rtc: [%q]}]\n",
-		s.tcp.RTMP(), s.tcp.HTTP(), s.srt.Addr(), s.rtc.API(), s.rtc.Media())
+	return fmt.Sprintf("origins: [{id: o, kind: srs, rtmp: [%q], http: [%q], srt: [%q], api: [%q], rtc: [%q], rtsp: [%q]}]\n",
+		s.tcp.RTMP(), s.tcp.HTTP(), s.srt.Addr(), s.rtc.API(), s.rtc.Media(), s.rtsp.Addr)
 }
 
 func (s *stage) turnTo(show int) {
@@ -140,6 +145,12 @@ func (s *stage) takeSeat(t *testing.T, at *agenttest.Peer, protocol, query strin
 
 		if client.Play("room?"+query) == nil {
 			go viewer.readTags(client)
+		}
+	case "rtsp":
+		client := rtsptest.Dial(t, at.AddrOf("rtsp"))
+		if client.Play("live/room?"+query) == nil {
+			_ = client.Conn.SetDeadline(time.Time{})
+			go viewer.read(client.Conn)
 		}
 	case "srt":
 		conn, err := srttest.Call(at.AddrOf("srt"), srttest.Request("live/room")+","+strings.ReplaceAll(query, "&", ","), "")

@@ -5,6 +5,7 @@ import (
 	"net"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/pion/rtp"
@@ -14,8 +15,9 @@ import (
 
 // Origin has one stream, at every path. It keeps its players without an encoder.
 type Origin struct {
-	Addr string
-	Kill func()
+	Addr   string
+	Kill   func()
+	Misses atomic.Int32 // so many DESCRIBE get 404
 
 	offset uint32
 
@@ -78,6 +80,10 @@ func (o *Origin) answer(conn net.Conn, m rtspwire.Message) {
 
 	// The challenge makes a peer send any password that it may pass on.
 	lines := []string{"RTSP/1.0 200 OK", "Session: 1", `WWW-Authenticate: Basic realm="test"`}
+	if m.Method == "DESCRIBE" && o.Misses.Add(-1) >= 0 {
+		lines[0] = "RTSP/1.0 404 Not Found"
+	}
+
 	_, _ = conn.Write(rtspwire.AppendText(nil, lines, map[string]string{"DESCRIBE": SDP}[m.Method]))
 }
 

@@ -26,7 +26,7 @@ import (
 	"srsx/proxy/webrtc"
 )
 
-var errURL = errors.New("want rtmp://, srt://, http:// or webrtc:// with a host and a path, or app/name")
+var errURL = errors.New("want rtmp://, rtsp://, srt://, http:// or webrtc:// with a host and a path, or app/name")
 
 // Explainer implements [admin.ClientRules].
 type Explainer struct {
