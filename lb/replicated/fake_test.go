@@ -144,6 +144,9 @@ func (p *peer) Ask(ctx context.Context, request []byte) ([]byte, error) {
 	if request[0] == 16 {
 		p.log.usageReports.Add(1)
 	}
+	if p.log.older.Load() {
+		request = withoutRTSP(request)
+	}
 	answer, err := p.log.peers[0].group.AnswerAsLeader(ctx, "", request)
 	if request[0] == 6 && err != nil {
 		p.refused.Add(1)

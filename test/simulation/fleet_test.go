@@ -2,7 +2,6 @@ package simulation
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -121,7 +120,7 @@ func (f *fleet) start(p *fleetPeer, multiplier int) {
 
 func (f *fleet) probe(_ context.Context, o lb.Origin) error {
 	if _, isDead := f.dead.Load(o.ID); isDead {
-		return errors.New("connection refused")
+		return errRefused
 	}
 
 	return nil

@@ -2,11 +2,11 @@ package simulation
 
 import (
 	"context"
-	"errors"
 	"net"
 	"strconv"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"srsx/lb"
@@ -31,7 +31,7 @@ type origin struct {
 	wedged   atomic.Bool // its RTMP port answers no new client
 }
 
-var errRefused = errors.New("connection refused")
+var errRefused error = syscall.ECONNREFUSED
 
 // start restarts the origin of a host, under the id that it had.
 func (o *origins) start(host string) {

@@ -365,3 +365,19 @@ func TestOriginKeepsItsTLSUntilItIsRemoved(t *testing.T) {
 		s.requireAfter(soon, "srs@10.0.0.1 10.0.0.1:1935 up", "srs@10.0.0.2 10.0.0.2:1935 up")
 	})
 }
+
+func TestOriginGetsBackThePortThatAnOlderPeerLacks(t *testing.T) {
+	withSite(t, nil, func(s *site) {
+		older := entry("a", "10.0.0.1")
+		own := older
+		own.Origin.Endpoints.RTSP = []string{"10.0.0.1:8554"}
+
+		s.apply(own)
+		s.must(s.balancer.Register(s.Context(), older))
+		s.requireAfter(soon, "a 10.0.0.1:1935 up")
+
+		if got := s.balancer.Origins()[0].Endpoints.RTSP; len(got) != 1 {
+			s.Errorf("rtsp = %q; want the configured port", got)
+		}
+	})
+}
