@@ -149,7 +149,7 @@ func TestAdoptPrintsTheConfigurationAloneAndReplacesNoFile(t *testing.T) {
 	_, peer, report := runLine(t.Context(), nil, "adopt", file)
 	requireValidArgs(t, "the printed file", []string{"agent", "-config", agenttest.WriteFile(t, peer)}, nil)
 	requireTexts(t, "the printed file", peer, []string{"\nwhip-terminate: true\n"})
-	requireTexts(t, "the report", report, []string{"+rtmpAddress: 127.0.0.1:21935", "RTSP clients stay", "srsx doctor", "second origin", "Go back"})
+	requireTexts(t, "the report", report, []string{"+rtmpAddress: 127.0.0.1:21935", "+rtspAddress: 127.0.0.1:28554", "srsx doctor", "second origin", "Go back"})
 
 	var answer struct {
 		Data struct{ Config, Changes string }

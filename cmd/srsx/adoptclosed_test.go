@@ -68,7 +68,7 @@ func TestAdoptOpensNothingAtMediaMTX(t *testing.T) {
 		{name: "before MoQ", text: "paths:", flags: "-server-version v1.17.1", report: []string{"!QUIC"}, origin: []string{"apiAllowOrigins: []"}},
 		{name: "old keys", text: "paths:", flags: "-server-version 1.1", origin: []string{"webrtcICEUDPMuxAddress:", "!webrtcLocal", "!api", "!auth"}},
 		{
-			name: "other ports", text: "moq: no\nplayback: yes\nrtspEncryption: strict\npaths: {a: {source: 'udp://:1234'}}",
+			name: "other ports", flags: "-keep-rtsp", text: "moq: no\nplayback: yes\nrtspEncryption: strict\npaths: {a: {source: 'udp://:1234'}}",
 			report: []string{"MediaMTX, :8322.", ":9996", ":1234", "!QUIC", "1.19 or later"},
 		},
 		{name: "the table", text: "sip: yes\npaths: {a: {geo: x, runOnDemand: b}}", report: []string{"Not understood: sip, geo.", "You use runOnDemand."}},

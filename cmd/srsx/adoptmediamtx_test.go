@@ -12,11 +12,24 @@ func TestAdoptKeepsTheAddressesOfMediaMTX(t *testing.T) {
 		{
 			name: "defaults", text: "---\n# mine\nnovelThing: 1\npaths:\n  all_others:\n...\n",
 			peer: []string{
-				"rtmp: 1935 http: 8888 api: 8889 rtc: 8189 srt: 8890", "origin-pages: true", "access: {}",
-				"kind: mediamtx, address: 127.0.0.1, rtmp: 21935, http: 28888, rtc: 28189, api_auth: \"srsx:X\", api: [28889, 29997], srt: 28890}",
+				"rtmp: 1935 http: 8888 api: 8889 rtc: 8189 srt: 8890 rtsp: 8554", "origin-pages: true", "access: {}",
+				"kind: mediamtx, address: 127.0.0.1, rtmp: 21935, rtsp: 28554, http: 28888, rtc: 28189, api_auth: \"srsx:X\", api: [28889, 29997], srt: 28890}",
 			},
 			origin: []string{"api: true apiAddress: 127.0.0.1:29997", "webrtcLocalUDPAddress: 127.0.0.1:28189", "novelThing: 1 paths: all_others:"},
-			report: []string{"RTSP clients stay at MediaMTX, :8554"},
+			report: []string{"!RTSP clients stay", "rtsp-udp", "multicast", "QUIC clients stay"},
+		},
+		{name: "RTSP stays", text: "paths:", flags: "-keep-rtsp", peer: []string{"!rtsp:"}, report: []string{"RTSP clients stay at MediaMTX, :8554"}},
+		{
+			name: "RTSPS", text: "paths:\nencryption: strict\nserverCert: a.pem\nserverKey: a.pem", files: map[string]string{"a.pem": ""},
+			peer: []string{"rtsp: 8322", "cert: DIR/a.pem", "tls-only: rtsp", "rtsp-udp: off"}, origin: []string{`encryption: "no"`, "protocols: [tcp]"},
+		},
+		{
+			name: "RTSP by TCP", text: "paths: {a: {fallback: /b}}\nrtspTransports: [tcp]\nrtspAuthMethods: [digest]\nrtspTrustedProxies: [10.0.0.2]",
+			peer: []string{"rtsp-udp: off", "trusted-at: rtsp"}, origin: []string{"!protocols"}, report: []string{"only Digest", "redirects", "!multicast"},
+		},
+		{
+			name: "commands use RTSP", text: "paths: {a: {runOnInit: 'x rtsp://localhost:$RTSP_PORT/a'}}", flags: "-origin-ip 10.0.0.5 -peers 10.0.0.1",
+			origin: []string{`rtspAddress: ":28554"`}, report: []string{"28554 listens on all addresses"},
 		},
 		{
 			name: "older keys and variables", text: "hlsDisable: yes\nrtsp: no\nwebrtc: off\nRTMPAddress: 10.0.0.1:1940\n# stays\napi: yes\n",
@@ -39,7 +52,8 @@ func TestAdoptKeepsTheAddressesOfMediaMTX(t *testing.T) {
 		{name: "TURN", text: "paths:\nwebrtcICEServers2: [{url: 'turn:a'}]", report: []string{"TURN servers"}},
 		{name: "no RTMP", text: "paths:\nrtmp: no", peer: []string{"rtmp: off", "rtmp: 21935"}, origin: []string{"rtmp: true"}},
 		{name: "another program", text: "services: {}", failure: "not a file of MediaMTX"},
-		{name: "only RTSP", text: "paths:\nrtmp: no\nhls: no\nwebrtc: no\nsrt: no", failure: "no RTSP port"},
+		{name: "only RTSP", text: "paths:\nrtmp: no\nhls: no\nwebrtc: no\nsrt: no", peer: []string{"srt: off rtsp: 8554"}},
+		{name: "no port", text: "paths:\nrtmp: no\nhls: no\nwebrtc: no\nsrt: no\nrtsp: no", failure: "no port"},
 		{name: "no switch", text: "paths:\nhls: maybe", failure: "mediamtx.yml:2: hls"},
 		{name: "JSON", text: `{"paths": {}, "rtmpAddress": ":1935"}`, failure: "each top-level key on its own line"},
 		{name: "no YAML", text: "paths: [", failure: "mediamtx.yml"},

@@ -20,6 +20,7 @@ import (
 
 	"srsx/test/kit/mediatest"
 	"srsx/test/kit/realorigin"
+	"srsx/test/kit/rtsptest"
 )
 
 // silenceTime is how long a client waits where silence is an answer: at a closed UDP port, or for a stream that may not exist.
@@ -133,7 +134,15 @@ func (d *differential) tryRTSP(ctx context.Context, c drawnClient, addr string) 
 	defer conn.Close()
 
 	_ = conn.SetDeadline(time.Now().Add(stepTimeout))
-	_, _ = fmt.Fprintf(conn, "DESCRIBE rtsp://%s/%s RTSP/1.0\r\nCSeq: 1\r\nAuthorization: %s\r\n\r\n", addr, c.path, c.authorization())
+
+	method := "DESCRIBE"
+	rest := "\r\n"
+	if c.protocol == "rtsp-publish" {
+		method = "ANNOUNCE"
+		rest = fmt.Sprintf("Content-Type: application/sdp\r\nContent-Length: %d\r\n\r\n%s", len(rtsptest.SDP), rtsptest.SDP)
+	}
+
+	_, _ = fmt.Fprintf(conn, "%s rtsp://%s/%s RTSP/1.0\r\nCSeq: 1\r\nAuthorization: %s\r\n%s", method, addr, c.path, c.authorization(), rest)
 	status, _ := bufio.NewReader(conn).ReadString('\n')
 
 	return strings.Contains(status, " 200 ")

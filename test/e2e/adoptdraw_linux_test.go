@@ -64,11 +64,21 @@ func drawMediaMTX(r *rand.Rand, seed int) drawnServer {
 	}
 
 	s := forms[seed%len(forms)]
-	s.file += longPlaylists + "hlsAlwaysRemux: yes\nrtspTransports: [tcp]\n" + drawOne(r, "paths: {all_others: }\n", "paths:\n  all_others:\n") +
+	s.file += longPlaylists + "hlsAlwaysRemux: yes\n" + drawOne(r, "paths: {all_others: }\n", "paths:\n  all_others:\n") +
 		drawOne(r, "", "", "hlsTrustedProxies: [127.0.0.1]\n", "webrtcTrustedProxies: [OUTSIDE]\n") + drawOne(r, "", "", "rtsp: no\n", "srtAddress: 127.0.0.1:8890\n")
 	s.streams = []drawnStream{{path: "site/cam"}, {path: "lobby"}}
 	s.drawClients(r, []string{""}, []drawnPort{
-		{"rtmp", 1935}, {"hls", 8888}, {"hls", 8888}, {"whep", 8889}, {"srt", 8890}, {"srt-publish", 8890}, {"rtsp", 8554}, {"hls", 28888}, {"api", 29997},
+		{"rtmp", 1935},
+		{"hls", 8888},
+		{"hls", 8888},
+		{"whep", 8889},
+		{"srt", 8890},
+		{"srt-publish", 8890},
+		{"hls", 28888},
+		{"api", 29997},
+		{"rtsp", 8554},
+		{"rtsp-publish", 8554},
+		{"rtsp", 28554},
 	})
 
 	return s
@@ -162,7 +172,6 @@ func (c drawnClient) excuses(wasServed bool) (words []string) {
 	add(isLocal && c.port > 20000 && c.protocol != "api", "reach the origin past the peer")
 	add(isLocal && c.port == 21985, "call the origin at 127.0.0.1:21985")
 	add(isLocal && c.port == 21985 && c.login == annasLogin, "21985")
-	add(isLocal && c.protocol == "rtsp" && !wasServed, "this host can now use RTSP")
 	add(c.isHTTP() && c.header != "" && (wasServed || !isLocal), "SRS believed X-Forwarded-For from any host")
 
 	add(wasServed && isLocal && c.login != annasLogin, "Programs on this host now need the same login")

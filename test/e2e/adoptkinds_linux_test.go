@@ -127,8 +127,9 @@ vhost __defaultVhost__ {
 			"outside whep http://SERVER:8889/cam/whep", "outside publish srt://SERVER:8890?streamid=publish:NEW rtmp://SERVER/NEW",
 			"outside get http://SERVER:8888/cam", "outside get http://SERVER:8888/cam/hls.min.js", "outside get http://SERVER:8889/cam/",
 			"outside get http://SERVER:8889/cam/publish", "outside get http://SERVER:8889/cam/reader.js",
+			"outside play rtsp://SERVER:8554/cam -rtsp_transport udp",
 		},
-		direct: []string{"outside play rtsp://SERVER:8554/cam -rtsp_transport tcp", "outside !get http://SERVER:29997/v3/paths/list"},
+		direct: []string{"outside !play rtsp://SERVER:28554/cam -rtsp_transport tcp", "outside !get http://SERVER:29997/v3/paths/list"},
 	},
 	{
 		name: "users and certificates", product: realorigin.MediaMTX,
@@ -160,9 +161,9 @@ paths:
 			"outside !play srt://SERVER:8890?streamid=read:site/cam", "outside !whep http://SERVER:8889/site/cam/whep",
 			"inside ask http://SERVER:8889/site/cam/whep -HOrigin:https://own.example", "inside !ask http://SERVER:8889/site/cam/whep -HOrigin:https://other.example",
 			"inside !publish rtmp://SERVER/site/a", "outside !publish rtmp://SERVER/site/b?user=studio&pass=s3cret",
+			"inside play rtsp://SERVER:8554/site/cam -rtsp_transport tcp", "outside !play rtsp://SERVER:8554/site/cam -rtsp_transport tcp",
 		},
 		direct: []string{
-			"inside play rtsp://SERVER:8554/site/cam -rtsp_transport tcp", "outside !play rtsp://SERVER:8554/site/cam -rtsp_transport tcp",
 			"outside !play srt://SERVER:28890?streamid=read:site/cam", "outside !play rtmp://SERVER:21935/site/cam",
 		},
 	},

@@ -97,7 +97,7 @@ func (d *differential) run() {
 	peer := d.server.Agent(t, "peer", *adoptBinary+" agent -config srsx.yaml")
 	d.requireNamedPorts(first)
 	d.startStreams()
-	d.compare("behind a peer", func(drawnClient) bool { return true })
+	d.compare("behind a peer")
 
 	// The second origin gets only the variables that adopt has named.
 	d.server.Shell(t, d.names.Replace(adopt+" -origin-ip SECOND -peers SERVER -copy "+d.second.Dir+"/copy"+d.ext+" | tail -n 1 >>srsx.yaml"))
@@ -106,7 +106,7 @@ func (d *differential) run() {
 	d.server.Shell(t, "srsx reload")
 	peer.AwaitOrigins(t, 2)
 	first.Kill()
-	d.compare("at the second origin", func(c drawnClient) bool { return c.protocol != "rtsp" || !strings.Contains(d.report, "no failover") })
+	d.compare("at the second origin")
 }
 
 func (d *differential) startStreams() (encoders []*peertest.Process) {
@@ -143,7 +143,7 @@ func (d *differential) verdicts() []bool {
 	return served
 }
 
-func (d *differential) compare(when string, counts func(drawnClient) bool) {
+func (d *differential) compare(when string) {
 	tally := make(map[string]int)
 	for i, isServed := range d.verdicts() {
 		c := d.clients[i]
@@ -152,7 +152,7 @@ func (d *differential) compare(when string, counts func(drawnClient) bool) {
 		switch {
 		case isServed == d.wasServed[i]:
 			tally[fmt.Sprint(c.protocol, " ", isServed)]++
-		case isNamed || !counts(c):
+		case isNamed:
 			tally["named"]++
 		default:
 			d.t.Errorf("%s: served is now %t: %+v", when, isServed, c)

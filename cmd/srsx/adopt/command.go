@@ -46,6 +46,7 @@ func Command(p command.Process) *cli.Command {
 			&cli.StringFlag{Name: "peers", Usage: "addresses or networks from which the peers reach -origin-ip, with commas"},
 			&cli.StringFlag{Name: "server-version", Usage: "version of the server, such as 5 or 1.17.1 (default: all that know the keys of FILE)"},
 			&cli.BoolFlag{Name: "keep-hooks", Usage: "leave a hook that cannot move at the server; only if it ignores the client's address"},
+			&cli.BoolFlag{Name: "keep-rtsp", Usage: "leave RTSP at MediaMTX, without the peer's keys and failover"},
 		},
 		Action: command.WithArgs(func(args *cli.Context) error { return run(args, p) }),
 	}
@@ -60,6 +61,7 @@ type options struct {
 	originIP  netip.Addr
 	peers     inet.Networks // as the origin sees them; the first is 127.0.0.1
 	keepHooks bool
+	keepRTSP  bool
 
 	serverVersion string // one to three numbers, or empty
 }
@@ -67,7 +69,7 @@ type options struct {
 var versionFlag = regexp.MustCompile(`^(\d{1,3}(\.\d{1,3}){0,2})?$`)
 
 func readOptions(args *cli.Context, p command.Process) (o options, err error) {
-	o = options{path: args.Args().First(), dir: args.String("dir"), env: p.Env, keepHooks: args.Bool("keep-hooks")}
+	o = options{path: args.Args().First(), dir: args.String("dir"), env: p.Env, keepHooks: args.Bool("keep-hooks"), keepRTSP: args.Bool("keep-rtsp")}
 	o.environ = slices.Sorted(slices.Values(p.Environ))
 
 	o.serverVersion = strings.TrimPrefix(args.String("server-version"), "v")

@@ -35,6 +35,7 @@ func (p *plan) adoptMediaMTX() error {
 	}
 
 	f.moveRTMP()
+	f.moveRTSP()
 	if f.serves("hls") {
 		f.origin.add("http", f.moveHTTP("http", "hls"))
 	}
@@ -46,7 +47,7 @@ func (p *plan) adoptMediaMTX() error {
 	}
 
 	if len(f.listeners) == 0 {
-		return fmt.Errorf("%s serves none of RTMP, HLS, WebRTC and SRT, and srsx has no RTSP port", p.path)
+		return fmt.Errorf("%s has no port that a peer could take over", p.path)
 	}
 
 	f.settings.add("origin-pages", "true")
@@ -170,7 +171,7 @@ func (f *mtxFile) reachAPI() []string {
 	login, mayCall := f.apiLogin(f.users)
 	isReachable := f.isOn("api") && (old.host == "" || old.host == f.originIP.String())
 	if !isReachable || !mayCall || f.isOn("apiEncryption") {
-		f.tie("The peer cannot use this origin's Control API. With several origins, it does not find what RTSP encoders publish there, or its cameras.",
+		f.tie("The peer cannot use this origin's Control API. With several origins, it does not find what is published directly there, or its cameras.",
 			"If you have those, turn on that API for a user with the action api. Add its port to api in the origin's entry, and the login as api_auth.")
 
 		return nil
@@ -192,7 +193,9 @@ func (f *mtxFile) carryTrustedProxies() {
 	trusted := []string{"none"}
 
 	var flags []string
-	for _, server := range []struct{ flag, key string }{{"rtmp", "rtmpTrustedProxies"}, {"http", "hlsTrustedProxies"}, {"api", "webrtcTrustedProxies"}} {
+	for _, server := range []struct{ flag, key string }{
+		{"rtmp", "rtmpTrustedProxies"}, {"http", "hlsTrustedProxies"}, {"api", "webrtcTrustedProxies"}, {"rtsp", "rtspTrustedProxies"},
+	} {
 		own := slices.Compact(slices.Sorted(slices.Values(f.list(server.key))))
 		if len(own) == 0 || len(f.listeners[server.flag]) == 0 {
 			continue

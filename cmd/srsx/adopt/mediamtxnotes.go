@@ -45,7 +45,9 @@ func (f *mtxFile) noteTheRest() {
 func (f *mtxFile) noteSidePorts() {
 	setting := func(key string) string {
 		switch key {
-		case "rtsp", "moq", "playback":
+		case "rtsp":
+			return strconv.FormatBool(f.keepRTSP && f.serves(key))
+		case "moq", "playback":
 			return strconv.FormatBool(f.mayHave(key) && f.serves(key))
 		case "moqHTTP2Address", "moqHTTP3Address": // 1.19.0 has the same defaults under other names
 			return cmp.Or(f.text(strings.Replace(key, "HTTP", "HTTPS", 1)), f.text(key), f.defaultOf(key))

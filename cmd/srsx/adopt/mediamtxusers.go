@@ -317,7 +317,7 @@ func (f *mtxFile) admitPeers(kept []string) {
 }
 
 func (f *mtxFile) notePeersHost() {
-	if f.originIP.IsLoopback() && f.serves("rtsp") {
+	if f.originIP.IsLoopback() && f.keepRTSP && f.serves("rtsp") {
 		f.danger("The origin must admit the peer's address, so this host can now use RTSP with the rights of the listed ips.",
 			"Make sure that no tunnel or proxy on this host leads to that port.")
 	}
@@ -330,12 +330,12 @@ func (f *mtxFile) keepFromPeers(i int, actions []string) {
 
 	rest := slices.DeleteFunc(slices.Clone(user.networks), func(n netip.Prefix) bool { return slices.ContainsFunc(f.peersOnly(), n.Overlaps) })
 	if len(rest) == len(user.networks) {
-		f.note(what+" at the peer's ports.", "Give them that login, or let them use RTSP.")
+		f.note(what+" at the peer's ports.", "Give them that login, or add -keep-rtsp and let them use RTSP.")
 		return
 	}
 
 	f.note(what+", also by RTSP at 127.0.0.1. The origin cannot tell them from the peer's clients.",
-		"Give them that login, also in commands such as runOnDemand. To keep RTSP as it is, name this host's private address in both -origin-ip and -peers.")
+		"Give them that login, also in commands such as runOnDemand. To keep RTSP as it is, add -keep-rtsp, and name this host's private address in both -origin-ip and -peers.")
 
 	f.originUsers[i] = user.without(actions...)
 	if len(rest) > 0 {

@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 
+	"srsx/lb"
 	"srsx/proxy/inet"
 )
 
@@ -208,7 +209,12 @@ func (p *plan) addListeners(flag string, addresses []address) {
 
 // listenRTC takes over the port of WebRTC's media, unless the peer has it for TCP. Clients learn it from each answer.
 func (p *plan) listenRTC(udp address) {
-	for _, listener := range slices.Concat(p.listeners["rtmp"], p.listeners["http"], p.listeners["api"]) {
+	var overTCP []string
+	for _, flag := range lb.OverTCP.Names() {
+		overTCP = append(overTCP, p.listeners[flag]...)
+	}
+
+	for _, listener := range overTCP {
 		if taken, _ := parseAddress(listener); taken.port == udp.port {
 			udp, _ = parseAddress(p.freePort(udp))
 			p.note("WebRTC media cannot share a port with another protocol at a peer.", fmt.Sprintf("Open port %s for UDP and TCP in your firewall.", udp))

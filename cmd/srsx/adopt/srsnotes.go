@@ -11,7 +11,7 @@ import (
 func (s *srsPlanner) noteTheRest() {
 	if s.isOn("rtsp_server") {
 		s.noteSidePort("RTSP", s.value("rtsp_server.listen"))
-		s.note("If rules or hooks have moved to the peer, SRS refuses RTSP clients of other hosts.", "Move them to RTMP, SRT or WebRTC.")
+		s.note("If rules or hooks have moved to the peer, SRS refuses RTSP clients of other hosts.", "Turn off rtsp_server, and add rtsp: PORT and role: both to the peer's file.")
 	}
 
 	for _, caster := range s.root.all("stream_caster") {
