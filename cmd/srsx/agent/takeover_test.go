@@ -298,7 +298,9 @@ func TestDoctorSaysWhatAnOriginCanNoLongerDo(t *testing.T) {
 		adopted + one: "",
 		"origin-pages: true\naccess: {play: [{allow: keys}]}\n" + one:                       "unknown address rules .* no longer protect\n",
 		"access: {play: [{from: 10.0.0.0/8}]}\n" + one:                                      "unknown an origin's own pages .*\n",
-		adopted + one + fmt.Sprintf("- {id: b, kind: srs, rtmp: %q}\n", startPages(t, "b")): "unknown srsx has no RTSP port.*\n",
+		adopted + one + fmt.Sprintf("- {id: b, kind: srs, rtmp: %q}\n", startPages(t, "b")): "unknown this peer has no RTSP port.*\n",
+		"rtsp: 127.0.0.1:0\n" + adopted + one:                                               "warn 1 of 1 origins have no RTSP port.*\n",
+		"rtsp: 127.0.0.1:0\nrole: both\n" + adopted + one:                                   "unknown players work, but encoders are refused.*\n",
 		"origins: [{id: a, address: 10.0.0.5}]":                                             "warn it has an address but no ports.*\n",
 	} {
 		p := agenttest.Start(t, agenttest.Options{Config: config})
@@ -309,7 +311,7 @@ func TestDoctorSaysWhatAnOriginCanNoLongerDo(t *testing.T) {
 
 			var said strings.Builder
 			for _, f := range answer.Findings {
-				if f.Check == "behind a peer" || f.Check == "entry a" {
+				if f.Check == "behind a peer" || f.Check == "entry a" || f.Check == "rtsp" {
 					fmt.Fprintln(&said, f.Level, f.What)
 				}
 			}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"srsx/test/kit/peertest"
+	"srsx/test/kit/rtsptest"
 	"srsx/test/kit/waittest"
 )
 
@@ -30,6 +31,15 @@ func TestDemoOutlivesAHangupUnderNohupAndLeavesNothingWhenKilled(t *testing.T) {
 
 	d.Signal(t, syscall.SIGHUP)
 	requirePictures(t, playRTMP(t, d.RTMP, "demo"))
+
+	requireText(t, d.Output(), "rtsp://"+d.RTSP)
+	player := rtsptest.Dial(t, d.RTSP)
+	if err := player.Play("live/demo"); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := player.Next(); err != nil {
+		t.Errorf("no media by RTSP: %v", err)
+	}
 
 	d.Signal(t, syscall.SIGKILL)
 	d.requireNothingLeft(t)
@@ -83,7 +93,7 @@ func start(t *testing.T, flags ...string) *demo {
 	ports := peertest.FreePorts(t)
 	args := []string{"-c", `exec nohup "$@" 9>"$0"`, pipe, peertest.Binary(), "demo"}
 	for flag, addr := range map[string]string{
-		"-rtmp": ports.RTMP, "-http": ports.HTTP, "-system-api": ports.System, "-api": ports.API, "-rtc": ports.RTC, "-srt": ports.SRT,
+		"-rtmp": ports.RTMP, "-http": ports.HTTP, "-system-api": ports.System, "-api": ports.API, "-rtc": ports.RTC, "-srt": ports.SRT, "-rtsp": ports.RTSP,
 	} {
 		_, port, _ := net.SplitHostPort(addr)
 		args = append(args, flag, port)

@@ -54,6 +54,7 @@ func firstListeners() []listener {
 		{"api", "WHIP, WHEP and SRS's HTTP API", "", 11985},
 		{"rtc", "WebRTC media", "", 18000},
 		{"srt", "SRT", "", 20080},
+		{"rtsp", "RTSP", "", 18554},
 	}
 }
 
@@ -67,7 +68,7 @@ type layout struct {
 
 // newLayout fails if a port of the first peer is busy. The demo would otherwise send its clips and commands to another program.
 func newLayout(ctx context.Context, args *cli.Context) (*layout, error) {
-	var firstFlags []string
+	firstFlags := []string{"-role", "both"} // it makes RTSP, which the origins lack
 	for _, l := range firstListeners() {
 		port := args.Int(l.flag)
 		if port < 1 || port > math.MaxUint16 {

@@ -16,6 +16,7 @@ The cluster is running. Ctrl-C stops it.
   RTMP      $rtmp/live/demo
   HTTP-FLV  $http/live/demo.flv
   HLS       $http/live/demo.m3u8
+  RTSP      $rtsp/live/demo   (for VLC or ffplay)
 
 You can publish to $rtmp/live/mine. The channel live/channel
 shows that stream, and the clip when you stop it.
@@ -39,6 +40,7 @@ func (d *demo) printBanner() {
 	words := map[string]string{
 		"http":    "http://" + local(d.args.Int("http")),
 		"rtmp":    "rtmp://" + local(d.args.Int("rtmp")),
+		"rtsp":    "rtsp://" + local(d.args.Int("rtsp")),
 		"console": "http://" + local(d.args.Int("system-api")),
 		"srsx":    command.ProgramName(d.process.Args[0]),
 		"origin":  cat(originFile), "originPID": cat(originPIDFile), "leaderPID": cat(leaderPIDFile),
@@ -50,7 +52,7 @@ func (d *demo) printBanner() {
 	}
 
 	text := os.Expand(banner, func(name string) string { return words[name] })
-	_ = command.Print(d.args, text, map[string]any{"http": words["http"], "rtmp": words["rtmp"], "console": words["console"], "dir": d.group.dir})
+	_ = command.Print(d.args, text, map[string]any{"http": words["http"], "rtmp": words["rtmp"], "rtsp": words["rtsp"], "console": words["console"], "dir": d.group.dir})
 }
 
 // say prints one line, with the time.

@@ -21,6 +21,7 @@ const (
 	WHIP = "whip"
 	WHEP = "whep"
 	SRT  = "srt"
+	RTSP = "rtsp"
 )
 
 //nolint:gochecknoglobals // constants that are slow to build
@@ -43,14 +44,15 @@ type Address struct {
 	Rest     string `json:"rest"`     // what follows the port
 	// Partial means that it plays at only some of the origins that may get the stream.
 	Partial bool `json:"partial,omitempty"`
+
+	isConverted bool // an edge makes it from the origin's RTMP
 }
 
 // Scheme returns the scheme for a client without TLS.
 func (a Address) Scheme() string {
-	if a.Listener == "api" {
-		return "http"
-	}
-	return a.Listener
+	listener, _ := lb.ParseProtocol(a.Listener)
+
+	return listener.Scheme()
 }
 
 // Of returns an address for each protocol that can spell the stream's name.
@@ -63,10 +65,11 @@ func Of(r Request) []Address {
 	if r.Publish {
 		list = append(list, webRTC(WHIP, s, query), srt("publish", s, query))
 	} else {
-		flv := Address{Kind: FLV, Listener: "http", Rest: "/" + escape(pathOf(s)) + ".flv" + search}
+		flv := Address{Kind: FLV, Listener: "http", Rest: "/" + escape(pathOf(s)) + ".flv" + search, isConverted: true}
 		hls := Address{Kind: HLS, Listener: "http", Rest: "/" + escape(pathOf(s)) + ".m3u8" + search}
 		list = append(list, flv, hls, webRTC(WHEP, s, query), srt("request", s, query))
 	}
+	list = append(list, Address{Kind: RTSP, Listener: "rtsp", Rest: "/" + pathOf(s) + search, isConverted: !r.Publish})
 
 	return slices.DeleteFunc(list, func(a Address) bool { return !canSpell(a.Kind, pathOf(s)) })
 }
@@ -100,6 +103,8 @@ func canSpell(kind, path string) bool {
 		return utf8.ValidString(path) && !strings.ContainsAny(path, "?#")
 	case SRT:
 		return utf8.ValidString(path) && !strings.ContainsAny(path, ",?#&;=+%")
+	case RTSP:
+		return escape(path) == path
 	case WHIP, WHEP:
 		return !strings.ContainsAny(path, ",;&=")
 	default:

@@ -29,6 +29,9 @@ func bookOf(t *testing.T, kinds ...string) address.Book {
 		if name == "nginx-rtmp" {
 			origin.Endpoints = lb.Endpoints{RTMP: at, HTTP: at}
 		}
+		if name == "generic" {
+			origin.Endpoints = lb.Endpoints{RTMP: at, RTSP: at}
+		}
 		if err := b.Register(t.Context(), lb.Registration{Origin: origin, Replace: true}); err != nil {
 			t.Fatal(err)
 		}
@@ -46,11 +49,13 @@ func TestOnlyServedAddressesAreHandedOut(t *testing.T) {
 		edge, publish bool
 		want          string
 	}{
-		{origins: "", want: "rtmp flv hls whep srt"},
+		{origins: "", want: "rtmp flv hls whep srt rtsp"},
 		{origins: "srs", want: "rtmp flv hls whep srt"},
 		{origins: "mediamtx", want: "rtmp hls whep srt"},
 		{origins: "srs mediamtx", want: "rtmp hls whep srt"},
-		{origins: "srs mediamtx", edge: true, want: "rtmp flv hls whep srt"},
+		{origins: "srs mediamtx", edge: true, want: "rtmp flv hls whep srt rtsp"},
+		{origins: "srs", edge: true, publish: true, want: "rtmp whip srt"},
+		{origins: "generic", publish: true, want: "rtmp rtsp"},
 		{origins: "nginx-rtmp", want: "rtmp hls"},
 		{origins: "nginx-rtmp", publish: true, want: "rtmp"},
 		{origins: "nginx-rtmp srs", publish: true, want: "rtmp whip srt"},

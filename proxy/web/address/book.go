@@ -12,7 +12,7 @@ import (
 type Book struct {
 	Balancer  lb.Balancer
 	ProfileOf func(lb.Origin) kind.Profile
-	Edge      bool // the peer makes HTTP-FLV from an origin's RTMP
+	Edge      bool // the peer makes HTTP-FLV and RTSP from an origin's RTMP
 }
 
 // Lasting returns the addresses to hand out. They are used later, when the stream may be at another origin.
@@ -73,6 +73,9 @@ func (b Book) serves(o lb.Origin, a Address) bool {
 	if a.Kind == FLV && b.lacksFLV(o) {
 		return false
 	}
+	if a.Kind == RTSP && !a.isConverted && b.isSRS(o) { // its port only plays
+		return false
+	}
 	return len(o.Endpoints.Of(b.upstreamOf(a))) > 0
 }
 
@@ -80,7 +83,7 @@ func (b Book) lacksFLV(o lb.Origin) bool { return !b.Edge && b.ProfileOf(o).NoFL
 
 // upstreamOf returns the protocol by which the peer reaches the origin for an address.
 func (b Book) upstreamOf(a Address) lb.Protocol {
-	if a.Kind == FLV && b.Edge {
+	if a.isConverted && b.Edge {
 		return lb.RTMP
 	}
 	listener, _ := lb.ParseProtocol(a.Listener)

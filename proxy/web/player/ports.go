@@ -15,6 +15,8 @@ type Ports struct {
 	HTTP string `json:"http"`
 	API  string `json:"api"` // WebRTC signalling
 	SRT  string `json:"srt"`
+	// Further has the other listeners that are on. The name of each is also its scheme.
+	Further map[string]string `json:"further,omitempty"`
 
 	Edge    bool     `json:"edge"`     // the peer makes HTTP-FLV from an origin's RTMP
 	TLSOnly []string `json:"tls_only"` // listeners that refuse plain clients

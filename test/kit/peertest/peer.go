@@ -95,14 +95,14 @@ func (o Options) ports(tb testing.TB) *Ports {
 	}
 }
 
-// Ports holds the host:port of each listener of a peer, for reuse after a restart.
-type Ports struct{ RTMP, HTTP, API, RTC, SRT, System, Pprof, Cluster, Gossip string }
+// Ports holds the host:port of each listener of a peer, for reuse after a restart. A test turns on RTSP itself.
+type Ports struct{ RTMP, HTTP, API, RTC, SRT, RTSP, System, Pprof, Cluster, Gossip string }
 
 // FreePorts returns a free loopback port for each listener.
 func FreePorts(tb testing.TB) *Ports {
 	tb.Helper()
 	addr := func() string { return "127.0.0.1:" + FreePort(tb) }
-	return &Ports{RTMP: addr(), HTTP: addr(), API: addr(), RTC: addr(), SRT: addr(), System: addr(), Pprof: addr(), Cluster: addr(), Gossip: addr()}
+	return &Ports{RTMP: addr(), HTTP: addr(), API: addr(), RTC: addr(), SRT: addr(), RTSP: addr(), System: addr(), Pprof: addr(), Cluster: addr(), Gossip: addr()}
 }
 
 // Peer is a running srsx.

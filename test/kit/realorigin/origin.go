@@ -29,7 +29,7 @@ type Origin struct {
 // Start runs a program and waits until it listens. It replaces these placeholders in config:
 //
 //	{dir} {html}           Origin.Dir and Origin.HTML
-//	{rtmp} {http} {api}    a host:port on which the origin must listen by TCP
+//	{rtmp} {http} {api}    a host:port on which the origin must listen by TCP; also {rtsp}
 //	{rtc port} {srt port}  a port number
 //
 // The configuration must keep the program in the foreground.
@@ -63,14 +63,14 @@ func StartAt(tb testing.TB, host peertest.Host, p Program, config string) *Origi
 		tb.Fatal(err)
 	}
 
-	for placeholder, addr := range map[string]string{"{rtmp}": o.RTMP, "{http}": o.HTTP, "{api}": o.API} {
+	for placeholder, addr := range map[string]string{"{rtmp}": o.RTMP, "{http}": o.HTTP, "{api}": o.API, "{rtsp}": o.RTSP} {
 		if strings.Contains(config, placeholder) {
 			o.listeners = append(o.listeners, addr)
 		}
 	}
 	config = strings.NewReplacer(
 		"{dir}", o.Dir, "{html}", o.HTML,
-		"{rtmp}", o.RTMP, "{http}", o.HTTP, "{api}", o.API,
+		"{rtmp}", o.RTMP, "{http}", o.HTTP, "{api}", o.API, "{rtsp}", o.RTSP,
 		"{rtc port}", strings.TrimPrefix(o.RTC, ip+":"), "{srt port}", strings.TrimPrefix(o.SRT, ip+":"),
 	).Replace(config)
 	file := filepath.Join(dir, "origin.conf")

@@ -12,7 +12,6 @@ import (
 	"srsx/proxy/admin"
 	"srsx/proxy/admin/doctor"
 	"srsx/proxy/inet/hostnet"
-	"srsx/proxy/origin/kind"
 )
 
 // originFindings says what origins can no longer do behind a peer. A peer cannot read their settings, so it cannot
@@ -30,18 +29,7 @@ func (c *Checker) originFindings() (findings []doctor.Finding) {
 		note(strings.Join(lost, "; "), "srsx adopt FILE reads an origin's file, and writes these settings: "+strings.Join(remedies, "; "))
 	}
 
-	withRTSP := 0
-	for _, o := range origins {
-		if _, hasSidePorts := c.Kinds.Of(o.Origin).Kind.(kind.WithSidePorts); hasSidePorts {
-			withRTSP++
-		}
-	}
-	if withRTSP > 0 && len(origins) > 1 && !settings.Role.IsEdge() {
-		note("srsx has no RTSP port, so an RTSP client of MediaMTX reaches only the streams of that one origin",
-			"move such clients to RTMP, SRT or WebRTC; turn on MediaMTX's API, so that the peers find what RTSP encoders publish")
-	}
-
-	return append(findings, awaitedOrigins(settings, origins)...)
+	return slices.Concat(findings, c.rtspFindings(settings, origins), awaitedOrigins(settings, origins))
 }
 
 // lostAbilities returns what the settings of the peer do not make up for.

@@ -51,6 +51,7 @@ func (s *Site) PlayerPage() *player.Page {
 		RTMP:    port("rtmp"),
 		HTTP:    port("http"),
 		SRT:     port("srt"),
+		Further: make(map[string]string),
 		TLSOnly: s.Settings.TLSOnly,
 		Hosts:   make(map[string]netip.Addr),
 	}
@@ -61,6 +62,10 @@ func (s *Site) PlayerPage() *player.Page {
 	}
 
 	for _, flag := range lb.HasURL.Names() {
+		if !lb.IsStandard.Includes(flag) && port(flag) != "" {
+			ports.Further[flag] = port(flag)
+		}
+
 		if addr, ok := hostnet.Bound(s.Settings.Listeners()[flag]); ok {
 			ports.Hosts[flag] = addr
 		}

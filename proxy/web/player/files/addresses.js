@@ -4,22 +4,27 @@ import { copyable, h } from './dom.js';
 // basesOf returns scheme://host:port for each enabled listener, and whether the peer is an edge.
 /** @type {(ports: Ports) => Bases} */
 export function basesOf(ports) {
-  /** @type {(listener: 'rtmp' | 'http' | 'api' | 'srt', scheme: string) => string} */
-  const base = (listener, scheme) => {
+  /** @type {(listener: string, scheme: string, port: string) => string} */
+  const base = (listener, scheme, port) => {
     const bound = ports.hosts?.[listener];
     const host = bound?.includes(':') ? `[${bound}]` : bound ?? location.hostname;
     const tls = ports.tls_only?.includes(listener) || (scheme === 'http' && location.protocol === 'https:');
-    return ports[listener] && `${scheme}${tls ? 's' : ''}://${host}:${ports[listener]}`;
+    return port && `${scheme}${tls ? 's' : ''}://${host}:${port}`;
   };
-  return { rtmp: base('rtmp', 'rtmp'), http: base('http', 'http'), rtc: base('api', 'http'), srt: base('srt', 'srt'), edge: ports.edge };
+  const further = Object.entries(ports.further ?? {}).map(([name, port]) => [name, base(name, name, port)]);
+  return {
+    ...Object.fromEntries(further), edge: ports.edge,
+    rtmp: base('rtmp', 'rtmp', ports.rtmp), http: base('http', 'http', ports.http), rtc: base('api', 'http', ports.api), srt: base('srt', 'srt', ports.srt),
+  };
 }
 
-const shownOrder = ['flv', 'hls', 'whep', 'whip', 'rtmp', 'srt'];
+const shownFirst = ['flv', 'hls', 'whep', 'whip'];
 
 // urlsOf returns the URLs at the enabled listeners, by protocol name.
 /** @type {(addresses: OfferedAddress[], bases: Bases) => Addresses} */
 export function urlsOf(addresses, bases) {
-  const sorted = shownOrder.flatMap((kind) => addresses.filter((address) => address.kind === kind));
+  const kinds = new Set([...shownFirst, ...addresses.map(({ kind }) => kind)]);
+  const sorted = [...kinds].flatMap((kind) => addresses.filter((address) => address.kind === kind));
   return Object.fromEntries(sorted.flatMap(({ kind, listener, rest }) => {
     const base = bases[listener === 'api' ? 'rtc' : listener];
     return base ? [[kind.toUpperCase(), base + rest]] : [];

@@ -6,6 +6,7 @@ interface Ports {
   http: string;
   api: string;
   srt: string;
+  further?: Record<string, string>;
   edge: boolean;
   tls_only: string[] | null;
   hosts?: Record<string, string>;
@@ -29,7 +30,7 @@ interface PeerStatus {
 /** The JSON of address.Address. */
 interface OfferedAddress {
   kind: string;
-  listener: 'rtmp' | 'http' | 'api' | 'srt';
+  listener: 'rtmp' | 'http' | 'api' | 'srt'; // or a key of Ports.further
   rest: string;
   partial?: boolean;
 }
