@@ -36,7 +36,11 @@ func (p *plan) controls() []control {
 			a.kinds = []string{"control"}
 			return a
 		}
-		list = append(list, control{next(), next(), next()})
+		c := control{next(), next(), next()}
+		if via == rtspPlay && !p.origin.hasRTSPPort() { // the peer pulls it by RTMP
+			c.atOrigin = p.attempt(rtmpPlay, s, rtmpPlay.plain[0], func(a *address) { a.params = params })
+		}
+		list = append(list, c)
 	}
 	for _, via := range p.origin.protocols {
 		for _, form := range via.plain {
@@ -119,7 +123,7 @@ func (o *origin) supported(t *testing.T, controls []control) []control {
 		working = append(working, c)
 	})
 	for _, via := range o.protocols {
-		seesCam := func(c control) bool { return c.atOrigin.protocol == via && c.atOrigin.base == cam }
+		seesCam := func(c control) bool { return c.before.protocol == via && c.atOrigin.base == cam }
 		if !slices.ContainsFunc(working, seesCam) {
 			t.Fatalf("the judge is blind: %s of %s fails at the origin alone", via.name, cam)
 		}

@@ -27,6 +27,8 @@ type product struct {
 	source func(body string) string
 }
 
+func (p product) hasRTSPPort() bool { return strings.Contains(p.config, "{rtsp}") }
+
 // products returns the origins that this machine has, and names those that it lacks.
 func products(t *testing.T) (found []product, missing []string) {
 	programs, missing := realorigin.Find(t)
@@ -116,7 +118,7 @@ func mediaMTX(program realorigin.Program) product {
 	return product{
 		name:      program.Name,
 		program:   program,
-		protocols: []*protocol{rtmpPlay, rtmpPublish, hlsPlaylist, hlsSegment, hlsLink, whep, whip, srtPlay, srtPublish},
+		protocols: []*protocol{rtmpPlay, rtmpPublish, hlsPlaylist, hlsSegment, hlsLink, whep, whip, srtPlay, srtPublish, rtspPlay, rtspPublish},
 		streams:   append(slices.DeleteFunc(slices.Clone(commonStreams), stream.outsideASCII), solo), // MediaMTX refuses such names
 		playlist:  "/index.m3u8",
 		source:    jsonField("path"),
@@ -126,7 +128,8 @@ authMethod: http
 authHTTPAddress: {reports}
 # Reports are slow, and only those of idle streams matter. Their numbers start with 7.
 authHTTPExclude: [{action: read, path: "~^[^7]*$"}]
-rtsp: false
+rtspAddress: {rtsp}
+rtspTransports: [tcp]
 rtmpAddress: {rtmp}
 hlsAddress: {http}
 hlsAlwaysRemux: true

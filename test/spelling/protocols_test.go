@@ -94,7 +94,7 @@ var (
 	}
 
 	httpProtocols = []*protocol{httpFLV, httpTS, hlsPlaylist, hlsSegment, hlsLink}
-	protocols     = []*protocol{rtmpPlay, rtmpPublish, httpFLV, httpTS, hlsPlaylist, hlsSegment, hlsLink, whep, whip, srtPlay, srtPublish}
+	protocols     = []*protocol{rtmpPlay, rtmpPublish, httpFLV, httpTS, hlsPlaylist, hlsSegment, hlsLink, whep, whip, srtPlay, srtPublish, rtspPlay, rtspPublish}
 )
 
 func rtmpForms(command string) []string {

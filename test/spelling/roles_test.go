@@ -54,7 +54,13 @@ func (r role) protocols(p product) []*protocol {
 	if r.static && !p.static {
 		return nil
 	}
-	return slices.DeleteFunc(slices.Clone(p.protocols), func(via *protocol) bool { return via.direction == r.open })
+
+	served := slices.Clone(p.protocols)
+	if pulls := r.peers[len(r.peers)-1] != "proxy"; pulls && !p.hasRTSPPort() && slices.Contains(served, rtmpPlay) {
+		served = append(served, rtspPlay)
+	}
+
+	return slices.DeleteFunc(served, func(via *protocol) bool { return via.direction == r.open })
 }
 
 // start runs the peers. Clients connect to the last one.
@@ -74,7 +80,9 @@ func (r role) start(t *testing.T, binary string, o *origin, guarded []stream) []
 	var peers []*peertest.Peer
 	upstream := o.originEntry(o.Ports)
 	for _, name := range r.peers {
+		ports := peertest.FreePorts(t)
 		peer := peertest.Start(t, peertest.Options{
+			Ports: ports, Env: []string{"PROXY_RTSP_SERVER=" + ports.RTSP},
 			Binary: binary, Node: name, Config: config + "role: " + name + "\norigins: [{" + upstream + "}]\n",
 		})
 		peer.AwaitOrigins(t, 1)
@@ -92,6 +100,9 @@ func (o *origin) originEntry(at *peertest.Ports) string {
 	entry := fmt.Sprintf("id: upstream, rtmp: [%q], http: [%q], ", at.RTMP, at.HTTP)
 	if o.speaks(whep) || o.speaks(whip) {
 		entry += fmt.Sprintf("api: [%q], rtc: [%q], srt: [%q], ", at.API, at.RTC, at.SRT)
+	}
+	if o.hasRTSPPort() && (o.speaks(rtspPlay) || o.speaks(rtspPublish)) {
+		entry += fmt.Sprintf("rtsp: [%q], ", at.RTSP)
 	}
 	return entry
 }
