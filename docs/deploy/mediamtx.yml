@@ -4,6 +4,9 @@
 # The peers ask the Control API for the version, and for the streams that this origin has.
 api: yes
 
+# For RTSP, give the peers -rtsp, and this origin's entry rtsp: [8554]. They use only TCP here.
+#rtspTransports: [tcp]
+
 authInternalUsers:
   # The peers check the clients, so keep this origin's ports private.
   - user: any

@@ -10,6 +10,7 @@
 #api: 11985         # WHIP, WHEP and SRS's HTTP API
 #rtc: 18000         # WebRTC media, UDP and TCP
 #srt: 20080         # UDP
+#rtsp: off          # such as 8554; clients that use UDP also need the ports of rtsp-udp
 
 # WHIP encoders stay connected when their origin is drained or dies.
 # Turn this off if a load balancer may send an encoder's UDP to another peer than its HTTP.

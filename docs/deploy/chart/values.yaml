@@ -24,6 +24,7 @@ podAnnotations: {}
 service:
   type: LoadBalancer
   annotations: {}
+  # Add rtsp: 8554 for RTSP by TCP. With SRS as the origin, it plays at the edges, and at peers with role: both in peers.config.
   ports: {rtmp: 1935, http: 80, api: 1985, srt: 10080}
 
 peers:

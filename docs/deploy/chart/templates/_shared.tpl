@@ -4,7 +4,7 @@
 {{- end }}
 
 {{- define "srsx.publicPorts" -}}
-{{ with .Values.service.ports }}-public-ports=rtmp={{ .rtmp }},http={{ .http }},srt={{ .srt }}{{ end }}
+{{ with .Values.service.ports }}-public-ports=rtmp={{ .rtmp }},http={{ .http }},srt={{ .srt }}{{ with .rtsp }},rtsp={{ . }}{{ end }}{{ end }}
 {{- end }}
 
 {{/* The Service for clients. Its argument is a list: the context, and the name of the pods. */}}
@@ -34,6 +34,9 @@ spec:
     - {name: player-api, port: 11985, targetPort: api} # the player page uses the peer's own port
     {{- end }}
     - {name: srt, port: {{ $service.ports.srt }}, targetPort: srt, protocol: UDP}
+    {{- with $service.ports.rtsp }}
+    - {name: rtsp, port: {{ . }}, targetPort: rtsp}
+    {{- end }}
     - {name: rtc, port: 18000, targetPort: rtc, protocol: UDP}
     - {name: rtc-tcp, port: 18000, targetPort: rtc-tcp}
 {{- end }}
@@ -108,6 +111,9 @@ ports:
   - {name: rtc, containerPort: 18000, protocol: UDP}
   - {name: rtc-tcp, containerPort: 18000}
   - {name: srt, containerPort: 20080, protocol: UDP}
+  {{- if .Values.service.ports.rtsp }}
+  - {name: rtsp, containerPort: 18554}
+  {{- end }}
   - {name: system-api, containerPort: 12025}
   - {name: cluster, containerPort: 12026}
   - {name: gossip, containerPort: 12027}

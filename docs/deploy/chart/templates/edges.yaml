@@ -26,7 +26,11 @@ spec:
             - -node=$(NAME)
             - -role=edge
             - {{ include "srsx.publicPorts" . }}
-            - -upstream={{ .Release.Name }}-peers
+            {{- if .Values.service.ports.rtsp }}
+            - -rtsp=18554
+            - -rtsp-udp=off # a Service has no ranges of ports
+            {{- end }}
+            - -upstream={{ .Release.Name }}-peers{{ if .Values.service.ports.rtsp }}?rtsp=18554{{ end }}
             - -upstream-token=@/etc/srsx/edge.token
           resources: {{- toYaml .Values.edges.resources | nindent 12 }}
           volumeMounts:

@@ -69,6 +69,10 @@ spec:
             - -node=$(NAME)
             - -config=/etc/srsx-config/srsx.yaml
             - {{ include "srsx.publicPorts" . }} # those of the Service; viewers of an edge come back there
+            {{- if .Values.service.ports.rtsp }}
+            - -rtsp=18554
+            - -rtsp-udp=off # a Service has no ranges of ports
+            {{- end }}
             # A majority of the peers, so that only one cluster can form.
             - -bootstrap-expect={{ max (min .Values.peers.replicas 3) (min (add1 (div .Values.peers.replicas 2)) 7) }}
             - -retry-join={{ $name }}-peers
