@@ -2,6 +2,7 @@ package replicated
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -26,6 +27,8 @@ func (l *leader) handleRegister(ctx context.Context, r lb.Registration) (reply r
 }
 
 func (l *leader) register(ctx context.Context, r lb.Registration) error {
+	r.Origin = r.Origin.Unpacked()
+
 	var old lb.Origin
 	var known bool
 	l.node.View(func(s *fsm.State) { old, known = s.Origin(r.Origin.ID) })
@@ -102,7 +105,7 @@ func (l *leader) putOrigin(ctx context.Context, o lb.Origin) (err error) {
 
 	l.archive.dropKept(ctx, kept)
 	if former := latestNeighbor(before, &o); former != nil {
-		l.detector.tracker.Suspect(former.ID, "another origin has registered its address")
+		l.detector.tracker.Suspect(former.ID, errors.New("another origin has registered its address"))
 	}
 
 	return translate(results[0].Err)

@@ -23,7 +23,7 @@ func edgeAPI(t *testing.T, role string) (api, uint64) {
 	a := start(t, func(c *admin.Config) {
 		router = routing.New(c.Balancer, routing.Config{})
 		c.Sessions = router
-		c.Role = role
+		c.Role = proxy.PeerRole(role)
 		c.Redact = access.New(access.Config{Play: []access.Rule{{}}}, access.Peers{}).Redact
 	})
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
@@ -39,7 +39,7 @@ func edgeAPI(t *testing.T, role string) (api, uint64) {
 	}
 	for _, kind := range []string{"pull", "rtmp", "flv", "whep"} {
 		session, err := router.Open(t.Context(), proxy.Request{
-			Stream: lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "cam"}, Kind: kind, Shared: kind != "pull", TcURL: "rtmp://h/live?key=hidden",
+			Stream: lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "cam"}, Kind: proxy.Kind(kind), Shared: kind != "pull", TcURL: "rtmp://h/live?key=hidden",
 		})
 		if err != nil {
 			t.Fatal(err)

@@ -13,7 +13,9 @@ import (
 
 	"srsx/cluster/textfile"
 	"srsx/cluster/transport/keyring"
+	"srsx/lb"
 	"srsx/proxy/inet"
+	"srsx/proxy/rtsp"
 	"srsx/proxy/srt"
 	"srsx/proxy/transport/certs"
 	"srsx/proxy/webrtc"
@@ -42,6 +44,7 @@ func syntaxOf(tag string) syntax {
 		"https":     {parse: checked(checkHTTPS)},
 		"listener":  {parse: typed(parseListener), allowEmpty: true, hint: " (port or ip:port, off disables)"},
 		"listeners": {parse: typed(parseListeners), allowEmpty: true, hint: " (ports or ip:port, with commas; off disables)"},
+		"rtp-ports": {parse: anyCase(checked(checkRTPPorts))},
 
 		"secret":      secret(acceptAny),
 		"streamid":    secret(srt.CheckStreamID), // it may hold a key
@@ -51,7 +54,8 @@ func syntaxOf(tag string) syntax {
 
 		"[]string":   {parse: listOf(acceptAny), allowEmpty: true},
 		"files":      {parse: parseFiles, allowEmpty: true},
-		"subset":     {parse: anyCase(listOf(oneOf(args))), allowEmpty: true},
+		"tcp-flags":  flagsOf(lb.OverTCP, args),
+		"url-flags":  flagsOf(lb.HasURL, args),
 		"hosts":      {parse: listOf(CheckUpstream), allowEmpty: true},
 		"domains":    {parse: listOf(certs.CheckName), allowEmpty: true},
 		"candidates": {parse: listOf(checkCandidate), allowEmpty: true},
@@ -67,6 +71,13 @@ func syntaxOf(tag string) syntax {
 		"timeout":       {parse: typed(parseTimeout)},
 		"slog.Level":    {parse: anyCase(parseLevel)},
 	}[name]
+}
+
+// flagsOf is a list that may name the listeners with a trait, and some others.
+func flagsOf(trait lb.Trait, others string) syntax {
+	choices := strings.Join(append(trait.Names(), others), " ")
+
+	return syntax{parse: anyCase(listOf(oneOf(choices))), allowEmpty: true}
 }
 
 func typed[T any](parse func(string) (T, error)) func(string) (any, error) {
@@ -226,4 +237,9 @@ func parseLevel(text string) (any, error) {
 	var level slog.Level
 	err := cmp.Or(oneOf("debug info warn error")(text), level.UnmarshalText([]byte(text)))
 	return level, err
+}
+
+func checkRTPPorts(text string) error {
+	_, err := rtsp.ParsePorts(text)
+	return err
 }

@@ -8,10 +8,10 @@ import (
 
 	"srsx/cmd/srsx/config"
 	"srsx/lb"
+	"srsx/proxy"
 	"srsx/proxy/admin"
 	"srsx/proxy/admin/doctor"
 	"srsx/proxy/inet/hostnet"
-	"srsx/proxy/origin/kind"
 )
 
 // originFindings says what origins can no longer do behind a peer. A peer cannot read their settings, so it cannot
@@ -24,23 +24,12 @@ func (c *Checker) originFindings() (findings []doctor.Finding) {
 		findings = append(findings, doctor.Finding{Check: "behind a peer", Level: doctor.Unknown, What: what, Do: do})
 	}
 
-	hasOwnOrigins := settings.Role != "edge" && slices.ContainsFunc(origins, func(o lb.OriginStatus) bool { return o.ID != "dev" })
+	hasOwnOrigins := !settings.Role.IsEdge() && slices.ContainsFunc(origins, func(o lb.OriginStatus) bool { return o.ID != "dev" })
 	if lost, remedies := lostAbilities(settings); hasOwnOrigins && len(lost) > 0 {
 		note(strings.Join(lost, "; "), "srsx adopt FILE reads an origin's file, and writes these settings: "+strings.Join(remedies, "; "))
 	}
 
-	withRTSP := 0
-	for _, o := range origins {
-		if _, hasSidePorts := c.Kinds.Of(o.Origin).Kind.(kind.WithSidePorts); hasSidePorts {
-			withRTSP++
-		}
-	}
-	if withRTSP > 0 && len(origins) > 1 && settings.Role != "edge" {
-		note("srsx has no RTSP port, so an RTSP client of MediaMTX reaches only the streams of that one origin",
-			"move such clients to RTMP, SRT or WebRTC; turn on MediaMTX's API, so that the peers find what RTSP encoders publish")
-	}
-
-	return append(findings, awaitedOrigins(settings, origins)...)
+	return slices.Concat(findings, c.rtspFindings(settings, origins), awaitedOrigins(settings, origins))
 }
 
 // lostAbilities returns what the settings of the peer do not make up for.
@@ -87,7 +76,7 @@ func hostOnlyOrigins(members []admin.Member, origins []lb.OriginStatus) (finding
 			addr = netip.Addr{}
 		}
 
-		if m.Serves == "proxy" || m.Serves == "both" {
+		if role := proxy.PeerRole(m.Serves); role == proxy.RoleProxy || role == proxy.RoleBoth {
 			hosts[addr] = true
 		}
 	}

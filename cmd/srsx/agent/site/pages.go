@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"strconv"
 
+	"srsx/lb"
 	"srsx/proxy/admin"
 	"srsx/proxy/inet/hostnet"
 	"srsx/proxy/web/console"
@@ -50,16 +51,21 @@ func (s *Site) PlayerPage() *player.Page {
 		RTMP:    port("rtmp"),
 		HTTP:    port("http"),
 		SRT:     port("srt"),
+		Further: make(map[string]string),
 		TLSOnly: s.Settings.TLSOnly,
 		Hosts:   make(map[string]netip.Addr),
 	}
 
-	ports.Edge = s.Settings.Role != "proxy"
+	ports.Edge = s.Settings.Role.Pulls()
 	if s.Settings.RTC != "" {
 		ports.API = port("api")
 	}
 
-	for _, flag := range []string{"rtmp", "http", "api", "srt"} {
+	for _, flag := range lb.HasURL.Names() {
+		if !lb.IsStandard.Includes(flag) && port(flag) != "" {
+			ports.Further[flag] = port(flag)
+		}
+
 		if addr, ok := hostnet.Bound(s.Settings.Listeners()[flag]); ok {
 			ports.Hosts[flag] = addr
 		}
