@@ -19,7 +19,7 @@ import (
 func isKeyRoute(r *http.Request) bool {
 	_, route, _ := strings.Cut(r.Pattern, " ")
 
-	return route == keysPath || route == keysPath+"/{id}" || strings.HasPrefix(route, "/api/v1/locks/")
+	return route == "/api/v1/keys" || route == "/api/v1/keys/{id}" || strings.HasPrefix(route, "/api/v1/locks/")
 }
 
 // scopeKey is where [Access.withScope] keeps the [Token.Prefix] of the caller.

@@ -76,11 +76,11 @@ func TestReferenceMatchesAccessRules(t *testing.T) {
 
 func TestReferenceShowsTheCompiledExample(t *testing.T) {
 	page, pageErr := os.ReadFile("../../docs/reference/api.md")
-	source, sourceErr := os.ReadFile("example_test.go")
+	source, sourceErr := os.ReadFile("client/example_test.go")
 	if err := errors.Join(pageErr, sourceErr); err != nil {
 		t.Fatal(err)
 	}
-	program := strings.NewReplacer("admin_test", "main", "ExampleClient", "main").Replace(string(source))
+	program := strings.NewReplacer("client_test", "main", "ExampleClient", "main").Replace(string(source))
 	if !strings.Contains(string(page), program) {
 		t.Errorf("docs/reference/api.md lacks this program:\n%s", program)
 	}

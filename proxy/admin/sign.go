@@ -26,12 +26,6 @@ type Signed struct {
 	Addresses []Address `json:"addresses"`
 }
 
-// Address is a signed address for one protocol.
-type Address struct {
-	Kind string `json:"kind"`
-	URL  string `json:"url"`
-}
-
 // Signer answers a request, whose stream and duration have been parsed. called is the host at which
 // the request arrived.
 type Signer func(r SignRequest, stream lb.Stream, until time.Time, called string) (Signed, error)

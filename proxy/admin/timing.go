@@ -3,14 +3,14 @@ package admin
 import (
 	"time"
 
+	"srsx/proxy/admin/client"
 	"srsx/proxy/session/failover"
 )
 
 // Requests that the client waits for.
 const (
-	callTimeout = 30 * time.Second // of a [Client]
 	// planTimeout lets the leader wait for the peers' next reports, and plan for a large fleet.
-	planTimeout = callTimeout * 2 / 3
+	planTimeout = client.CallTimeout * 2 / 3
 	// moveTimeout is how long a request waits for the next key frame. It is below the client's timeout.
 	moveTimeout = failover.KeyFrameWait + time.Second
 )
@@ -30,7 +30,7 @@ const (
 // Long transfers: the CPU profile and backups.
 const (
 	maxProfile      = time.Minute
-	snapshotTimeout = 10 * time.Minute // allows for a slow link
+	snapshotTimeout = client.SnapshotTimeout
 )
 
 // Local state.

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+
+	"srsx/proxy/apiview"
 )
 
 // Outcome is what a failed client has got.
@@ -27,23 +29,7 @@ type Group struct {
 }
 
 // Clients says how the encoders and viewers of all peers and edges fare.
-type Clients struct {
-	Served int `json:"served"` // now
-
-	// In the last [Memory].
-	Refused int `json:"refused"`
-	Cut     int `json:"cut"`
-	Waiting int `json:"waiting"`
-
-	// Bad means that an encoder was failed, or one client for each 100 that are served. The shipped alert has
-	// the same rule.
-	Bad bool `json:"bad"`
-
-	// The most frequent reason. These are empty if no client was failed.
-	Reason Reason `json:"reason,omitempty"`
-	Text   string `json:"text,omitempty"` // for people, with an example
-	Do     string `json:"do,omitempty"`   // the next step
-}
+type Clients = apiview.Clients
 
 // Sum adds up the groups of all peers. The next step is never a peer's own text, since an edge is not trusted.
 func Sum(served int, groups []Group) Clients {
@@ -68,7 +54,7 @@ func Sum(served int, groups []Group) Clients {
 		return cmp.Or(byReason[a.Reason]-byReason[b.Reason], a.Clients-b.Clients, cmp.Compare(a.Example, b.Example))
 	})
 
-	why, do := most.Reason.explain()
+	why, do := explain(most.Reason)
 	because := "because"
 	if byReason[most.Reason] < failed {
 		because = fmt.Sprintf("%d of them because", byReason[most.Reason])

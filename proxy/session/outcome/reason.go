@@ -9,11 +9,12 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/apiview"
 	"srsx/proxy/panics"
 )
 
 // Reason says why a client was not served. The codes are stable.
-type Reason string
+type Reason = apiview.Reason
 
 // The reasons.
 const (
@@ -33,7 +34,7 @@ const (
 )
 
 // explain returns the reason in words, and the operator's next step.
-func (r Reason) explain() (text, do string) {
+func explain(r Reason) (text, do string) {
 	switch r {
 	case NoOrigin:
 		return "no origin takes the stream", "srsx placement explain STREAM gives the reason for each origin"

@@ -167,7 +167,7 @@ func judgeParts(all []Part, isSteady bool) Finding {
 	}
 
 	ofAll := judgeViewers(viewers, behind, nameSome(where))
-	if ofProtocol.Verdict.rank() > ofAll.Verdict.rank() {
+	if rank(ofProtocol.Verdict) > rank(ofAll.Verdict) {
 		return ofProtocol
 	}
 

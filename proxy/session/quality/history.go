@@ -14,7 +14,7 @@ const historyLength = 20 // steps
 //nolint:gochecknoglobals // a table that never changes
 var verdicts = [...]Verdict{Unmeasured, OK, CannotTell, ViewersSlow, EncoderStalls, EncoderNetwork, OriginSlow, PeerOverloaded}
 
-func (v Verdict) rank() uint8 { return uint8(max(slices.Index(verdicts[:], v), 0)) }
+func rank(v Verdict) uint8 { return uint8(max(slices.Index(verdicts[:], v), 0)) }
 
 // step is a [Point] in little memory.
 type step struct {

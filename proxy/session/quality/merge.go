@@ -10,12 +10,6 @@ import (
 	"srsx/lb"
 )
 
-// Filter selects the streams of a [List].
-type Filter struct {
-	Prefix  string // see lb.Stream.HasPrefix
-	Trouble bool   // only those in trouble
-}
-
 // List returns the live streams of all peers.
 func (m *Monitor) List(ctx context.Context, f Filter) List {
 	answers, gaps := m.askAll(ctx, Question{Kind: list, Prefix: f.Prefix, OnlyTrouble: f.Trouble, WithEdges: true})
@@ -88,7 +82,7 @@ func (m *Monitor) Inspect(ctx context.Context, name lb.Stream) (Report, error) {
 		longestStill = time.Duration(all[0].Detail.LongestStillMS) * time.Millisecond
 	}
 	r.Advice = advise(&r, longestStill)
-	r.Text = r.conclusion()
+	r.Text = conclusion(&r)
 	return r, nil
 }
 
@@ -141,7 +135,7 @@ func (m *Monitor) summarize(name lb.Stream, all []Part, gaps Gaps) Summary {
 	for _, p := range all {
 		s.Viewers += p.Viewers
 		s.Behind += p.Behind
-		isWorse := held.Verdict == "" || p.Held.Verdict.rank() > held.Verdict.rank()
+		isWorse := held.Verdict == "" || rank(p.Held.Verdict) > rank(held.Verdict)
 		if isWorse && p.Published == all[0].Published {
 			held = p.Held
 			s.Since = p.Since
@@ -183,7 +177,7 @@ func (m *Monitor) withoutOwner(name lb.Stream, all []Part, gaps Gaps) Finding {
 }
 
 // conclusion returns the report's first sentences. For a stream that is well, they point to past trouble.
-func (r *Report) conclusion() string {
+func conclusion(r *Report) string {
 	text := explain(Finding{Verdict: r.Verdict, Text: r.Text}).Text
 	if r.Trouble {
 		return text
@@ -211,7 +205,7 @@ func mergeHistory(all []Part) History {
 		merged := Point{Verdict: Unmeasured}
 		for _, part := range all {
 			p := part.Detail.Points[i]
-			worst := verdicts[max(merged.Verdict.rank(), p.Verdict.rank())]
+			worst := verdicts[max(rank(merged.Verdict), rank(p.Verdict))]
 			delay := max(merged.PeerDelayMS, p.PeerDelayMS)
 			behind := merged.Behind + p.Behind
 			if merged.Verdict == Unmeasured && merged.BitRate == 0 {
@@ -223,17 +217,17 @@ func mergeHistory(all []Part) History {
 		}
 		points[i] = merged
 	}
-	for len(points) > 0 && points[0].isEmpty() {
+	for len(points) > 0 && isEmpty(points[0]) {
 		points = points[1:]
 	}
-	if last := len(points) - 1; last >= 0 && points[last].isEmpty() { // a step that has only just begun
+	if last := len(points) - 1; last >= 0 && isEmpty(points[last]) { // a step that has only just begun
 		points = points[:last]
 		return History{Step: historyStep.Seconds(), End: time.Now().Truncate(historyStep), Points: points}
 	}
 	return History{Step: historyStep.Seconds(), End: time.Now().Truncate(historyStep).Add(historyStep), Points: points}
 }
 
-func (p Point) isEmpty() bool { return p.Verdict == Unmeasured && p.BitRate == 0 && p.Behind == 0 }
+func isEmpty(p Point) bool { return p.Verdict == Unmeasured && p.BitRate == 0 && p.Behind == 0 }
 
 // troubleFirst compares two streams for a list.
 func troubleFirst(a, b Verdict, nameOfA, nameOfB string) int {

@@ -457,7 +457,7 @@ func (s *stream) record(now time.Time) {
 		return
 	}
 	current := s.currentStep(now)
-	current.verdict = max(current.verdict, s.status.Verdict.rank())
+	current.verdict = max(current.verdict, rank(s.status.Verdict))
 	current.behind = max(current.behind, saturate(int(s.behind)))
 	s.hadTrouble = s.hadTrouble || isNotable || current.pauses > 0
 }

@@ -18,7 +18,7 @@ func (e *evidence) markPause() bool {
 		return false
 	}
 	length := e.window[i].gap.duration()
-	e.window[i].pauseCause = e.causeOf(pause{length: length}, e.window[:i+1].covering(length)).rank()
+	e.window[i].pauseCause = rank(e.causeOf(pause{length: length}, e.window[:i+1].covering(length)))
 	return true
 }
 

@@ -40,8 +40,8 @@ func (s *status) update(f Finding, now time.Time) (changed bool) {
 	if s.Verdict == "" {
 		*s = status{Finding: Finding{Verdict: OK}, since: now.Unix()}
 	}
-	if f.Verdict.rank() != s.latest {
-		s.latest = f.Verdict.rank()
+	if rank(f.Verdict) != s.latest {
+		s.latest = rank(f.Verdict)
 		s.streak = 0
 	}
 	s.streak = min(s.streak+1, laterSwitch)

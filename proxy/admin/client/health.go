@@ -1,4 +1,4 @@
-package admin
+package client
 
 import (
 	"context"
@@ -6,18 +6,18 @@ import (
 	"strconv"
 
 	"srsx/lb"
-	"srsx/proxy/session/quality"
+	"srsx/proxy/session/quality/healthview"
 )
 
 // The answers about the health of streams.
 //
-//nolint:revive // documented in quality
+//nolint:revive // documented in healthview
 type (
-	Verdict       = quality.Verdict
-	HealthFilter  = quality.Filter
-	HealthList    = quality.List
-	HealthSummary = quality.Summary
-	HealthReport  = quality.Report
+	Verdict       = healthview.Verdict
+	HealthFilter  = healthview.Filter
+	HealthList    = healthview.List
+	HealthSummary = healthview.Summary
+	HealthReport  = healthview.Report
 )
 
 // HealthPath is the path of the list of live streams with their health.

@@ -1,16 +1,11 @@
-// Package admin is the system API, for the registration of origins, operators and monitoring.
-//
-// [Client] calls that API from Go. The client and the types that responses decode into stay
-// compatible across releases. [Server] and its configuration are internal. See docs/reference/api.md.
-package admin
+package client
 
 import (
 	"encoding/json"
 	"time"
 
 	"srsx/lb"
-	"srsx/proxy/admin/jsonapi"
-	"srsx/proxy/origin/registration"
+	"srsx/proxy/apiview"
 )
 
 // Member is one peer of the cluster.
@@ -41,7 +36,7 @@ type Pull struct {
 	Started  time.Time   `json:"started"`
 }
 
-// Learnt is the result of [Shared.Learn].
+// Learnt is the result of merging a snapshot.
 type Learnt struct {
 	Changes   int `json:"changes"`
 	Conflicts int `json:"conflicts"` // streams that the snapshot places elsewhere; they do not move
@@ -73,7 +68,7 @@ type Freshness struct {
 
 // MarshalJSON writes LastContact in milliseconds.
 func (f Freshness) MarshalJSON() ([]byte, error) {
-	return json.Marshal(object{"applied": f.Applied, "last_contact_ms": f.LastContact.Milliseconds(), "stale": f.Stale})
+	return json.Marshal(map[string]any{"applied": f.Applied, "last_contact_ms": f.LastContact.Milliseconds(), "stale": f.Stale})
 }
 
 // UnmarshalJSON reads LastContact in milliseconds.
@@ -89,6 +84,4 @@ func (f *Freshness) UnmarshalJSON(text []byte) error {
 }
 
 // RefusedRegistration is the last refusal of an origin that has not registered since.
-type RefusedRegistration = registration.Refusal
-
-type object = jsonapi.Object
+type RefusedRegistration = apiview.Refusal

@@ -1,4 +1,4 @@
-package admin
+package client
 
 import (
 	"context"
@@ -94,7 +94,10 @@ func (c *Client) ListChannels(ctx context.Context, start, count int) (channels [
 	if count > 0 {
 		path += "&count=" + strconv.Itoa(count)
 	}
-	var page channelList
+	var page struct {
+		Channels []Channel
+		Total    int
+	}
 	err = c.Get(ctx, path, &page)
 	return page.Channels, page.Total, err
 }

@@ -1,10 +1,11 @@
-package quality
+// Package healthview is what package quality tells about the health of streams, to the system API and its Go client.
+package healthview
 
 import (
 	"time"
 
-	"srsx/proxy/media/describe"
-	"srsx/proxy/session/outcome"
+	"srsx/proxy/apiview"
+	"srsx/proxy/media/mediaview"
 )
 
 // Verdict says which part of a stream's route is at fault. The codes are stable.
@@ -37,18 +38,24 @@ type Summary struct {
 	// Text gives the verdict, its evidence and the next step, for people. A list has it only for trouble.
 	Text string `json:"text,omitempty"`
 
-	Peer     string         `json:"peer,omitempty"`     // where the stream comes in
-	Protocol string         `json:"protocol,omitempty"` // how: rtmp, srt, whip, or pull at an edge
-	Media    describe.Media `json:"media"`
-	BitRate  int64          `json:"bit_rate"` // bits a second, over the last 10 s
-	Viewers  int            `json:"viewers"`
-	Behind   int            `json:"behind"` // viewers that do not keep up
+	Peer     string          `json:"peer,omitempty"`     // where the stream comes in
+	Protocol string          `json:"protocol,omitempty"` // how: rtmp, srt, whip, or pull at an edge
+	Media    mediaview.Media `json:"media"`
+	BitRate  int64           `json:"bit_rate"` // bits a second, over the last 10 s
+	Viewers  int             `json:"viewers"`
+	Behind   int             `json:"behind"` // viewers that do not keep up
 }
 
 // Gaps names the peers that an answer lacks.
 type Gaps struct {
 	Silent   []string `json:"silent"`   // did not answer
 	Outdated []string `json:"outdated"` // run a release that does not measure health
+}
+
+// Filter selects the streams of a [List].
+type Filter struct {
+	Prefix  string // see lb.Stream.HasPrefix
+	Trouble bool   // only those in trouble
 }
 
 // List is the live streams: those in trouble first, then by name.
@@ -60,7 +67,7 @@ type List struct {
 	Counts  map[Verdict]int `json:"counts"` // streams by verdict, whatever the filter for trouble
 
 	// Clients is about all streams, whatever the filters. It is nil from an older release.
-	Clients *outcome.Clients `json:"clients,omitempty"`
+	Clients *apiview.Clients `json:"clients,omitempty"`
 }
 
 // Report is all that is known about one stream.

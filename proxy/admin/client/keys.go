@@ -1,4 +1,4 @@
-package admin
+package client
 
 import (
 	"context"
@@ -47,6 +47,12 @@ type CreatedKey struct {
 	Closes []string `json:"closes,omitempty"`
 }
 
+// Address is a signed address for one protocol.
+type Address struct {
+	Kind string `json:"kind"`
+	URL  string `json:"url"`
+}
+
 // KeyQuery selects a page of stream keys. The zero value selects the first 1000.
 type KeyQuery struct {
 	Stream       string // only the keys of this stream
@@ -77,7 +83,10 @@ func (c *Client) ListKeys(ctx context.Context, q KeyQuery) (keys []StreamKey, to
 		query.Set("count", strconv.Itoa(q.Count))
 	}
 
-	var page streamKeyList
+	var page struct {
+		Keys  []StreamKey
+		Total int
+	}
 	err = c.Get(ctx, keysPath+"?"+query.Encode(), &page)
 	if q.Note != "" && slices.ContainsFunc(page.Keys, func(k StreamKey) bool { return k.Note != q.Note }) {
 		return nil, 0, ErrNoteIgnored

@@ -1,4 +1,6 @@
-package admin
+// Package client calls the system API of a peer. It imports none of the server, and stays compatible across
+// releases. See docs/reference/api.md.
+package client
 
 import (
 	"bufio"
@@ -25,9 +27,9 @@ type Client struct {
 	http  http.Client
 }
 
-// NewClient returns a client for the API at base, such as http://127.0.0.1:12025. token may be
+// New returns a client for the API at base, such as http://127.0.0.1:12025. token may be
 // empty. trust configures https; nil means the system's roots.
-func NewClient(base, token string, trust *tls.Config) *Client {
+func New(base, token string, trust *tls.Config) *Client {
 	if !strings.Contains(base, "://") {
 		base = "http://" + base
 	}
@@ -60,12 +62,18 @@ const (
 	maxAnswer = 1 << 30 // bytes: a million placements have some 200 MB
 )
 
+// The timeouts of [Client.Call].
+const (
+	CallTimeout     = 30 * time.Second
+	SnapshotTimeout = 10 * time.Minute // with an io.Reader as the body; it allows for a slow link
+)
+
 // Call sends a request and returns the response body. An io.Reader body is sent as it is, and any
 // other non-nil body as JSON. An error response becomes a *[CallError].
 func (c *Client) Call(ctx context.Context, method, path string, body any) ([]byte, error) {
-	timeout := callTimeout
+	timeout := CallTimeout
 	if _, file := body.(io.Reader); file {
-		timeout = snapshotTimeout
+		timeout = SnapshotTimeout
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -128,7 +136,7 @@ func (c *Client) send(ctx context.Context, method, path string, body any) (*http
 	kind := ""
 	if content, ok := body.(io.Reader); ok {
 		reader = content
-		kind = snapshotType
+		kind = "application/octet-stream"
 	} else if body != nil {
 		text, err := json.Marshal(body)
 		if err != nil {
