@@ -86,6 +86,7 @@ func describeAPI(t *testing.T) object {
 	reference := readReference(t)
 	undescribed := maps.Clone(reference)
 	s := schemas{t: t, byName: object{}, types: map[string]reflect.Type{}}
+	s.comments = comments{isRead: map[string]bool{}, byField: map[string]string{}}
 	paths := make(map[string]object)
 	for _, o := range servedOperations(t) {
 		row, known := reference[o.route]
@@ -103,7 +104,9 @@ func describeAPI(t *testing.T) object {
 		t.Errorf("%s is in docs/reference/api.md, but is not served", route)
 	}
 	s.byName["Error"] = object{"type": "object", "required": []string{"code", "error"}, "properties": object{
-		"code": object{"type": "integer", "description": "the HTTP status"}, "error": object{"type": "string"}, "warnings": stringList(),
+		"code":     object{"type": "integer", "description": "the HTTP status"},
+		"error":    object{"type": "string", "description": "what went wrong, for people"},
+		"warnings": warningsSchema(),
 	}}
 	return object{
 		"openapi": "3.0.3",
@@ -126,7 +129,9 @@ func describeAPI(t *testing.T) object {
 	}
 }
 
-func stringList() object { return object{"type": "array", "items": object{"type": "string"}} }
+func warningsSchema() object {
+	return object{"type": "array", "items": object{"type": "string"}, "description": "what the caller should know, such as keys that were ignored"}
+}
 
 func jsonContent(schema object) object { return object{"application/json": object{"schema": schema}} }
 
@@ -137,7 +142,9 @@ type schemas struct {
 	t         *testing.T
 	byName    object
 	types     map[string]reflect.Type
-	inRequest bool // a caller may omit fields that a peer always sends
+	comments  comments
+	at        string // the type or field that is being described, as comments names it
+	inRequest bool   // a caller may omit fields that a peer always sends
 }
 
 func (s schemas) operation(o operation, path string, row documented) object {
@@ -220,13 +227,13 @@ func (s schemas) response(o operation) object {
 	if m, isMedia := o.data.(media); isMedia {
 		return m.content()
 	}
-	properties := object{"code": object{"type": "integer", "description": "always 0"}, "warnings": stringList()}
+	properties := object{"code": object{"type": "integer", "description": "always 0"}, "warnings": warningsSchema()}
 	required := []string{"code"}
 	if o.top != nil {
 		required = append(required, s.addFields(properties, reflect.TypeOf(o.top))...)
 	}
 	if o.data != nil {
-		properties["data"] = s.of(reflect.TypeOf(o.data))
+		properties["data"] = withDescription(s.of(reflect.TypeOf(o.data)), "the result")
 		required = append(required, "data")
 	}
 	schema := object{"type": "object", "properties": properties, "required": required}
@@ -302,6 +309,12 @@ func (s schemas) ofStruct(t reflect.Type) object {
 
 // addFields adds the properties of a struct, and returns the names of those that are never omitted.
 func (s schemas) addFields(properties object, t reflect.Type) (required []string) {
+	owner := s.at // of a struct without a name
+	if t.Name() != "" {
+		s.comments.read(s.t, t.PkgPath())
+		owner = t.PkgPath() + "." + t.Name()
+	}
+
 	for field := range t.Fields() {
 		name, options, _ := strings.Cut(field.Tag.Get("json"), ",")
 		if field.Anonymous && name == "" {
@@ -314,7 +327,10 @@ func (s schemas) addFields(properties object, t reflect.Type) (required []string
 		if name == "" {
 			name = field.Name
 		}
-		schema := s.of(field.Type)
+
+		ofField := s
+		ofField.at = owner + "." + field.Name
+		schema := withDescription(ofField.of(field.Type), ofField.description(t))
 		properties[name] = schema
 		if strings.Contains(options, "omit") || s.inRequest {
 			continue
@@ -329,10 +345,20 @@ func (s schemas) addFields(properties object, t reflect.Type) (required []string
 	return required
 }
 
-func nullable(schema object) object {
+func withDescription(schema object, text string) object {
 	if schema["$ref"] != nil { // a reference can have no other keys
-		return object{"type": "object", "nullable": true, "allOf": []object{schema}}
+		schema = object{"allOf": []object{schema}}
+	}
+	schema["description"] = text
+
+	return schema
+}
+
+func nullable(schema object) object {
+	if schema["allOf"] != nil {
+		schema["type"] = "object"
 	}
 	schema["nullable"] = true
+
 	return schema
 }
