@@ -54,12 +54,12 @@ var protocolTable = [ProtocolCount]protocolRow{
 // Endpoints lists the full addresses at which an origin serves each protocol: host:port, or with [OverUDP]
 // udp://host:port or tcp://host:port. The first of each list is used.
 type Endpoints struct {
-	RTMP []string `json:"rtmp,omitempty"`
-	HTTP []string `json:"http,omitempty"`
-	API  []string `json:"api,omitempty"`
-	SRT  []string `json:"srt,omitempty"`
-	RTC  []string `json:"rtc,omitempty"`
-	RTSP []string `json:"rtsp,omitempty"`
+	RTMP []string `json:"rtmp,omitempty"` // host:port for RTMP; the first is used
+	HTTP []string `json:"http,omitempty"` // host:port for HLS, HTTP-FLV and HTTP-TS; the first is used
+	API  []string `json:"api,omitempty"`  // host:port for WHIP, WHEP and the origin's own API
+	SRT  []string `json:"srt,omitempty"`  // udp://host:port for SRT; the first is used
+	RTC  []string `json:"rtc,omitempty"`  // udp://host:port or tcp://host:port for the media of WebRTC
+	RTSP []string `json:"rtsp,omitempty"` // host:port for RTSP; the first is used
 }
 
 func (e *Endpoints) fields() [ProtocolCount]*[]string {

@@ -99,15 +99,15 @@ type Registration struct {
 
 // Load is what an origin reports in SRS's summaries. Zero means unknown.
 type Load struct {
-	CPUPercent  float64 // 100 is all that its process can use, which for SRS is one core
-	Connections int64
-	SendBytes   int64 // since the origin's start
-	At          time.Time
+	CPUPercent  float64   // 100 is all that its process can use, which for SRS is one core
+	Connections int64     // the number of connections, as the origin counts them
+	SendBytes   int64     // bytes sent since the origin's start
+	At          time.Time // when the figures arrived
 
-	HostCPUPercent float64 `json:",omitempty"` // of all cores of its machine
+	HostCPUPercent float64 `json:",omitempty"` // 100 is all cores of its machine
 	// DefaultMaxConnections is the limit of its kind, unless its own configuration sets another.
 	DefaultMaxConnections int64 `json:",omitempty"`
-	Polled                bool  `json:",omitempty"` // the leader has asked for it
+	Polled                bool  `json:",omitempty"` // the leader has asked for these figures; else a heartbeat had them
 }
 
 // OriginStatus is an origin as this peer sees it.
@@ -129,19 +129,18 @@ type PlacementStatus struct {
 
 // Candidate is the evaluation of one origin in an explanation.
 type Candidate struct {
-	Origin OriginID `json:"origin"`
+	Origin OriginID `json:"origin"`           // the origin's id
 	Score  float64  `json:"score"`            // load per weight; the lowest wins among equal drawbacks
 	Reason string   `json:"reason,omitempty"` // why it was excluded; empty: eligible
-	Chosen bool     `json:"chosen"`
+	Chosen bool     `json:"chosen"`           // a new placement would choose this origin
 
 	// The drawbacks of an eligible origin, the gravest first; see [fsm.Drawback].
-	Full bool `json:"full,omitempty"`
-	Far  bool `json:"far,omitempty"`
-	Busy bool `json:"busy,omitempty"`
-	// Fullness is the used share of the Tightest resource, which is empty if no limit is known.
-	Fullness    float64 `json:"fullness,omitempty"`
-	Tightest    string  `json:"tightest,omitempty"`
-	RoundTripMS int64   `json:"round_trip_ms,omitempty"` // from the publisher's peer, or else from this one
+	Full        bool    `json:"full,omitempty"`          // it is at least 90 % full, which is the gravest drawback
+	Far         bool    `json:"far,omitempty"`           // another origin is clearly nearer
+	Busy        bool    `json:"busy,omitempty"`          // it is at least half full, and clearly fuller than the others
+	Fullness    float64 `json:"fullness,omitempty"`      // the used share of its tightest resource; 1 is full
+	Tightest    string  `json:"tightest,omitempty"`      // that resource: cpu, connections, bandwidth or streams; empty: no limit is known
+	RoundTripMS int64   `json:"round_trip_ms,omitempty"` // in milliseconds, from the publisher's peer, or else from this one
 }
 
 // Explanation says where a stream is or would be placed, and why.

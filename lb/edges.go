@@ -61,12 +61,12 @@ func (s EdgeSite) Base(listener, scheme string) string {
 
 // EdgeUsage is what an edge carries. A limit of 0 means none.
 type EdgeUsage struct {
-	Viewers      int   `json:"viewers"`
-	Publishers   int   `json:"publishers"`
-	Sessions     int   `json:"sessions"` // with pulls and publishers, as the limit counts them
-	MaxSessions  int   `json:"max_sessions"`
-	Bandwidth    int64 `json:"bandwidth"` // bytes a second to viewers
-	MaxBandwidth int64 `json:"max_bandwidth"`
+	Viewers      int   `json:"viewers"`       // the number of its viewers
+	Publishers   int   `json:"publishers"`    // the number of its publishers
+	Sessions     int   `json:"sessions"`      // the number of viewers, pulls and publishers, as the limit counts them
+	MaxSessions  int   `json:"max_sessions"`  // the limit of Sessions; 0: none
+	Bandwidth    int64 `json:"bandwidth"`     // bytes a second to viewers
+	MaxBandwidth int64 `json:"max_bandwidth"` // the limit of Bandwidth, in bytes a second; 0: none
 }
 
 // EdgePull is a stream that an edge pulls, by any protocol.
@@ -104,11 +104,11 @@ const (
 type EdgeLoad struct {
 	EdgeUsage
 
-	Name     string  `json:"name"`
-	Host     string  `json:"host"`
-	Region   string  `json:"region"`
-	State    string  `json:"state"`
-	Streams  int     `json:"streams"`
+	Name     string  `json:"name"`              // the edge's name
+	Host     string  `json:"host"`              // where viewers reach it; empty: none is sent there
+	Region   string  `json:"region"`            // the edge's region; empty: none
+	State    string  `json:"state"`             // up, full, stopping, not-ready, silent, draining, unreached or absent
+	Streams  int     `json:"streams"`           // the number of streams that it pulls
 	Fullness float64 `json:"fullness"`          // used share of the tightest resource; 1 is full
 	Tightest string  `json:"tightest"`          // sessions or bandwidth; empty without a limit
 	Problem  string  `json:"problem,omitempty"` // why it is not ready, or unreached
@@ -116,16 +116,16 @@ type EdgeLoad struct {
 
 // EdgeChoice explains where a viewer would be sent.
 type EdgeChoice struct {
-	Stream  string       `json:"stream"`
-	Region  string       `json:"region"`  // of the viewer; empty: none
-	Guarded bool         `json:"guarded"` // so its pulls do not count
-	Edges   []RankedEdge `json:"edges"`   // the best first
+	Stream  string       `json:"stream"`  // [vhost/]app/name
+	Region  string       `json:"region"`  // the viewer's region; empty: none
+	Guarded bool         `json:"guarded"` // the stream is guarded, so the ranking ignores which edges pull it
+	Edges   []RankedEdge `json:"edges"`   // the edges, the best first
 }
 
 // RankedEdge is one edge of an [EdgeChoice].
 type RankedEdge struct {
 	EdgeLoad
 
-	Rank int    `json:"rank"` // from 1; 0: it is not named
-	Why  string `json:"why"`
+	Rank int    `json:"rank"` // 1 is the best; 0: the viewer is not told of this edge
+	Why  string `json:"why"`  // the reason for the rank, for people
 }

@@ -98,16 +98,16 @@ const AllOrigins = "*"
 
 // Capacity says how full the fleet is.
 type Capacity struct {
-	Pools   []Pool       `json:"pools"`
-	Origins []OriginLoad `json:"origins"`
+	Pools   []Pool       `json:"pools"`   // how full each pool is
+	Origins []OriginLoad `json:"origins"` // how full each origin is
 }
 
 // Pool says how full the origins with one label are. Only those that take new streams count as capacity.
 // The streams of a draining origin count as load, because the others will get them.
 type Pool struct {
-	Name    string `json:"name"`
-	Origins int    `json:"origins"` // that take new streams
-	Streams int    `json:"streams"`
+	Name    string `json:"name"`    // the label of its origins, or * for all origins
+	Origins int    `json:"origins"` // the number of origins that take new streams
+	Streams int    `json:"streams"` // the number of streams at its origins
 	// Fullness is the used share of the pool's tightest resource, and may exceed 1. It is 1 without an
 	// origin, and 0 if Tightest is empty.
 	Fullness float64 `json:"fullness"`
@@ -121,17 +121,17 @@ type Pool struct {
 
 // OriginLoad says how full one origin is. A limit of 0 is unknown.
 type OriginLoad struct {
-	ID             OriginID `json:"id"`
-	Name           string   `json:"name"`
-	State          string   `json:"state"`
-	Streams        int      `json:"streams"`
-	Fullness       float64  `json:"fullness"`
-	Tightest       string   `json:"tightest"`
-	CPUPercent     float64  `json:"cpu_percent"`
-	Connections    int64    `json:"connections"`
-	MaxConnections int64    `json:"max_connections"`
-	Bandwidth      int64    `json:"bandwidth"` // in and out, in bytes a second
-	MaxBandwidth   int64    `json:"max_bandwidth"`
+	ID             OriginID `json:"id"`              // the origin's id
+	Name           string   `json:"name"`            // its name for people
+	State          string   `json:"state"`           // up, down or draining
+	Streams        int      `json:"streams"`         // the number of its streams
+	Fullness       float64  `json:"fullness"`        // the used share of its tightest resource; 1 is full
+	Tightest       string   `json:"tightest"`        // that resource: cpu, connections, bandwidth or streams; empty: no limit is known
+	CPUPercent     float64  `json:"cpu_percent"`     // 100 is all that its process can use
+	Connections    int64    `json:"connections"`     // the number of its connections
+	MaxConnections int64    `json:"max_connections"` // the limit of Connections; 0: unknown
+	Bandwidth      int64    `json:"bandwidth"`       // in and out, in bytes a second
+	MaxBandwidth   int64    `json:"max_bandwidth"`   // the limit of Bandwidth, in bytes a second; 0: unknown
 
 	// Full means that a stated limit allows no further stream. Fullness may then be below 1, because the peers
 	// keep some connections free for their checks.
@@ -143,8 +143,8 @@ const MaxMoves = 10000
 
 // RebalancePlan is a list of moves that even out the origins and cut no client.
 type RebalancePlan struct {
-	ID    uint64        `json:"id,omitempty"` // of the [Rebalance] that carries it out
-	Moves []PlannedMove `json:"moves"`
+	ID    uint64        `json:"id,omitempty"` // the id of the rebalance that carries it out
+	Moves []PlannedMove `json:"moves"`        // the planned moves
 	// Origins has the origins that are up, ordered by id.
 	Origins []PlannedLoad `json:"origins"`
 	// Staying counts the streams that cannot move, by the reason.
@@ -159,38 +159,38 @@ type RebalancePlan struct {
 
 // PlannedMove is one move of a rebalance. Loads are in connections of average bandwidth.
 type PlannedMove struct {
-	Stream     string   `json:"stream"` // vhost/app/name; see [ParseStream]
-	Generation uint64   `json:"epoch"`
-	From       OriginID `json:"from"`
-	To         OriginID `json:"to"`
-	Load       float64  `json:"load"`
-	Reason     string   `json:"reason"` // for the move, or why it was skipped
+	Stream     string   `json:"stream"` // vhost/app/name, with percent escapes
+	Generation uint64   `json:"epoch"`  // the epoch of the placement that is to move
+	From       OriginID `json:"from"`   // the id of the origin that has the stream
+	To         OriginID `json:"to"`     // the id of the origin that gets it
+	Load       float64  `json:"load"`   // the stream's load, in connections of average bandwidth
+	Reason     string   `json:"reason"` // why the stream moves, or why the move was skipped
 
 	// The system API adds these.
-	Display  string `json:"display,omitempty"`
-	FromName string `json:"from_name,omitempty"`
-	ToName   string `json:"to_name,omitempty"`
+	Display  string `json:"display,omitempty"`   // the stream's name for people, without the default vhost
+	FromName string `json:"from_name,omitempty"` // the name of the origin From
+	ToName   string `json:"to_name,omitempty"`   // the name of the origin To
 }
 
 // PlannedLoad is an origin before and after a plan.
 type PlannedLoad struct {
-	ID           OriginID `json:"id"`
-	Name         string   `json:"name"`
-	Weight       uint32   `json:"weight"`
-	Streams      int      `json:"streams"`
-	StreamsAfter int      `json:"streams_after"`
-	Load         float64  `json:"load"`
-	LoadAfter    float64  `json:"load_after"`
+	ID           OriginID `json:"id"`            // the origin's id
+	Name         string   `json:"name"`          // its name for people
+	Weight       uint32   `json:"weight"`        // its share of the load, relative to the other origins
+	Streams      int      `json:"streams"`       // the number of its streams now
+	StreamsAfter int      `json:"streams_after"` // the number of its streams after the plan
+	Load         float64  `json:"load"`          // its load now, in connections of average bandwidth
+	LoadAfter    float64  `json:"load_after"`    // its load after the plan, in connections of average bandwidth
 }
 
 // Rebalance is the progress of a [RebalancePlan]. It ends with its leader's term.
 type Rebalance struct {
-	ID        uint64    `json:"id"` // 0: this leader has made none
-	Started   time.Time `json:"started,omitzero"`
-	Automatic bool      `json:"automatic"`
-	Pending   int       `json:"pending"` // moves that wait or are under way
-	Moved     int       `json:"moved"`
-	Skipped   int       `json:"skipped"` // their streams are where they were
+	ID        uint64    `json:"id"`               // identifies the rebalance; 0: this leader has made none
+	Started   time.Time `json:"started,omitzero"` // when it began
+	Automatic bool      `json:"automatic"`        // the leader has started it by itself
+	Pending   int       `json:"pending"`          // the number of moves that wait or are under way
+	Moved     int       `json:"moved"`            // the number of moves that are done
+	Skipped   int       `json:"skipped"`          // the number of moves whose streams have stayed
 	// Skips has the first skipped moves.
 	Skips []PlannedMove `json:"skips"`
 }

@@ -21,13 +21,13 @@ const planCaveat = "an origin that checks tokens itself may refuse a moved playe
 
 // shiftView is one stream of a drain plan.
 type shiftView struct {
-	Stream  string      `json:"stream"`
-	Display string      `json:"display"`
-	To      lb.OriginID `json:"to"` // empty: it stays
-	ToName  string      `json:"to_name"`
+	Stream  string      `json:"stream"`         // vhost/app/name, with percent escapes
+	Display string      `json:"display"`        // the stream's name for people, without the default vhost
+	To      lb.OriginID `json:"to"`             // the id of the origin that would get it; empty: it stays
+	ToName  string      `json:"to_name"`        // the name of the origin To
 	Moving  bool        `json:"moving"`         // its move is under way
 	Idle    bool        `json:"idle,omitempty"` // the origin has it without a publisher
-	Reason  string      `json:"reason"`
+	Reason  string      `json:"reason"`         // what hinders the move, or how far it is; may be empty
 
 	hasPlayers bool
 }

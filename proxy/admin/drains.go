@@ -47,9 +47,9 @@ func movesOnlyMovable(o lb.Origin) bool {
 
 // drainRequest is the body of a drain.
 type drainRequest struct {
-	Deadline    string `json:"deadline"`
-	Keep        bool   `json:"keep"`
-	OnlyMovable bool   `json:"only_movable"`
+	Deadline    string `json:"deadline"`     // a duration such as 30m, after which the remaining sessions end
+	Keep        bool   `json:"keep"`         // move no stream away
+	OnlyMovable bool   `json:"only_movable"` // move only the streams whose clients can all follow; not with Keep or Deadline
 }
 
 // until returns when the remaining sessions end, or zero.

@@ -34,23 +34,23 @@ type Upstream struct {
 
 // EdgeRequest is the body of POST /api/v1/edges.
 type EdgeRequest struct {
-	Name string `json:"name"`
+	Name string `json:"name"` // a name for the new token, such as paris
 }
 
 // AddedEdge is the response. Only it has the token.
 type AddedEdge struct {
-	Name     string   `json:"name"`
-	Token    string   `json:"token"`
-	Upstream []string `json:"upstream"` // the entries of -upstream
-	Guessed  bool     `json:"guessed"`  // some have an address that may not be public
+	Name     string   `json:"name"`     // the token's name
+	Token    string   `json:"token"`    // the secret, which no later call returns
+	Upstream []string `json:"upstream"` // the entries of -upstream for the edge
+	Guessed  bool     `json:"guessed"`  // some of those entries have an address that may not be public
 }
 
 type edgeDrainRequest struct {
-	Deadline string `json:"deadline"`
+	Deadline string `json:"deadline"` // a duration such as 10m, after which the remaining clients are cut; empty: never
 }
 
 type edgeLoads struct {
-	Edges []lb.EdgeLoad `json:"edges"`
+	Edges []lb.EdgeLoad `json:"edges"` // how full each edge is
 }
 
 var edgeName = regexp.MustCompile(`^\w[\w.-]{0,62}$`)

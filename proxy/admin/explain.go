@@ -17,8 +17,8 @@ import (
 type candidateView struct {
 	lb.Candidate
 
-	OriginName string `json:"origin_name"`
-	Drawback   string `json:"drawback,omitempty"`
+	OriginName string `json:"origin_name"`        // the origin's name for people
+	Drawback   string `json:"drawback,omitempty"` // why it comes after others whatever its score, for people
 }
 
 // explain says why a stream is on its origin, or where it would go. It takes this peer's view: it skips ejected origins.

@@ -296,13 +296,13 @@ func (a *keysAPI) revoke(r *http.Request) (object, error) {
 
 // PreviewRequest is the body of POST /api/v1/preview.
 type PreviewRequest struct {
-	Stream string `json:"stream"`
+	Stream string `json:"stream"` // app/name or vhost/app/name
 }
 
 // Preview is the response: a query that plays the stream whatever guards it.
 type Preview struct {
-	Query   string    `json:"query"`
-	Expires time.Time `json:"expires"`
+	Query   string    `json:"query"`   // the parameters to add to a player's address
+	Expires time.Time `json:"expires"` // when they stop admitting players
 }
 
 func (a *keysAPI) preview(r *http.Request, request PreviewRequest) (object, error) {

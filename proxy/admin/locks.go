@@ -12,20 +12,20 @@ import (
 
 // OpenRequest is the body of POST /api/v1/locks/open.
 type OpenRequest struct {
-	Stream string `json:"stream"`
-	Play   bool   `json:"play,omitempty"` // else for publishers
+	Stream string `json:"stream"`         // app/name or vhost/app/name
+	Play   bool   `json:"play,omitempty"` // open it for players; else for publishers
 }
 
 // UnusedLocksRequest is the body of POST /api/v1/locks/open-unused.
 type UnusedLocksRequest struct {
-	Prefix string `json:"prefix"`         // of the streams' names, such as live/; empty: all
-	Play   bool   `json:"play,omitempty"` // else for publishers
+	Prefix string `json:"prefix"`         // the start of the streams' names, such as live/; empty: all
+	Play   bool   `json:"play,omitempty"` // the locks for players; else those for publishers
 }
 
 // UnusedLocks is the response. It counts the locks without keys.
 type UnusedLocks struct {
-	Ended int `json:"ended"`
-	Kept  int `json:"kept"` // because their streams would be open otherwise
+	Ended int `json:"ended"` // the number of locks that were removed
+	Kept  int `json:"kept"`  // the number that stay, because their streams would be open otherwise
 }
 
 // open lets the rules alone decide again on a stream whose keys are all revoked.

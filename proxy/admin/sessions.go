@@ -36,8 +36,8 @@ func (a *sessionsAPI) operations() []operation {
 type trafficView struct {
 	peers.StreamTraffic
 
-	Display string   `json:"display"`
-	Peers   []string `json:"peers"` // with sessions of the stream
+	Display string   `json:"display"` // the stream's name for people, without the default vhost
+	Peers   []string `json:"peers"`   // the peers with sessions of the stream
 }
 
 // traffic returns the current rates by peer and by stream.
@@ -123,8 +123,8 @@ func (a *sessionsAPI) kick(r *http.Request) (object, error) {
 type pullView struct {
 	Pull
 
-	Display  string `json:"display"`
-	FromName string `json:"from_name"`
+	Display  string `json:"display"`   // the stream's name for people, without the default vhost
+	FromName string `json:"from_name"` // the name of the upstream From
 }
 
 func (a *sessionsAPI) listPulls(_ *http.Request, part jsonapi.Page) (object, error) {

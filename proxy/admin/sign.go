@@ -12,18 +12,18 @@ import (
 
 // SignRequest is the body of POST /api/v1/sign.
 type SignRequest struct {
-	Stream  string `json:"stream"`
-	For     string `json:"for"` // a duration, or days such as 7d
-	Publish bool   `json:"publish"`
-	Host    string `json:"host"` // for the addresses; optional
+	Stream  string `json:"stream"`  // app/name or vhost/app/name
+	For     string `json:"for"`     // how long it is valid, such as 90s, 48h or 7d; default: 1h
+	Publish bool   `json:"publish"` // sign for a publisher; else for players
+	Host    string `json:"host"`    // the host in the addresses, without a port; default: the peer's
 }
 
 // Signed is the response.
 type Signed struct {
-	Stream    string    `json:"stream"`
-	Expires   time.Time `json:"expires"`
-	Query     string    `json:"query"`
-	Addresses []Address `json:"addresses"`
+	Stream    string    `json:"stream"`    // [vhost/]app/name
+	Expires   time.Time `json:"expires"`   // when the signature stops admitting clients
+	Query     string    `json:"query"`     // the parameters to add to any address of the stream
+	Addresses []Address `json:"addresses"` // complete addresses with those parameters
 }
 
 // Signer answers a request, whose stream and duration have been parsed. called is the host at which

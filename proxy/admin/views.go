@@ -18,21 +18,21 @@ type views struct {
 
 // placementView is a placement as the API shows it.
 type placementView struct {
-	Stream     string      `json:"stream"`
-	Display    string      `json:"display"`
-	VHost      string      `json:"vhost"`
-	App        string      `json:"app"`
-	Name       string      `json:"name"`
-	Origin     lb.OriginID `json:"origin"`
-	OriginName string      `json:"origin_name"`
-	Epoch      uint64      `json:"epoch"`
-	PlacedAt   time.Time   `json:"placed_at"`
-	Publishing bool        `json:"publishing"`
-	Sessions   int         `json:"sessions"`
-	Source     string      `json:"source"`
-	Copies     []copyView  `json:"copies,omitempty"`
-	CannotMove string      `json:"cannot_move,omitempty"`
-	Freshness  *Freshness  `json:"freshness,omitempty"` // omitted in lists
+	Stream     string      `json:"stream"`                // vhost/app/name, with percent escapes
+	Display    string      `json:"display"`               // the stream's name for people, without the default vhost
+	VHost      string      `json:"vhost"`                 // the stream's vhost, without escapes
+	App        string      `json:"app"`                   // its app, without escapes
+	Name       string      `json:"name"`                  // its name, without escapes
+	Origin     lb.OriginID `json:"origin"`                // the id of its primary origin
+	OriginName string      `json:"origin_name"`           // the origin's name for people
+	Epoch      uint64      `json:"epoch"`                 // identifies this placement; a later one has a higher number
+	PlacedAt   time.Time   `json:"placed_at"`             // when the placement was made
+	Publishing bool        `json:"publishing"`            // the stream has a publisher
+	Sessions   int         `json:"sessions"`              // the number of its sessions at all peers
+	Source     string      `json:"source"`                // srsx; origin for a stream that came without srsx; empty without a publisher
+	Copies     []copyView  `json:"copies,omitempty"`      // its further origins
+	CannotMove string      `json:"cannot_move,omitempty"` // what keeps it from moving with all its clients
+	Freshness  *Freshness  `json:"freshness,omitempty"`   // how current this peer's state is; omitted in lists
 }
 
 func (v *views) placement(p lb.Placement, nameOf func(lb.OriginID) string, u peers.Usage) placementView {
@@ -45,11 +45,11 @@ func (v *views) placement(p lb.Placement, nameOf func(lb.OriginID) string, u pee
 
 // copyView is a further origin of a placement.
 type copyView struct {
-	Origin     lb.OriginID `json:"origin"`
-	OriginName string      `json:"origin_name"`
-	State      string      `json:"state"`
-	Replaces   lb.OriginID `json:"replaces,omitempty"` // during a move
-	Since      time.Time   `json:"since"`
+	Origin     lb.OriginID `json:"origin"`             // the origin's id
+	OriginName string      `json:"origin_name"`        // the origin's name for people
+	State      string      `json:"state"`              // joining, live or leaving
+	Replaces   lb.OriginID `json:"replaces,omitempty"` // during a move, the id of the origin that this one replaces
+	Since      time.Time   `json:"since"`              // when that state began
 }
 
 func viewCopies(p lb.Placement, nameOf func(lb.OriginID) string) (list []copyView) {
@@ -146,27 +146,26 @@ func (v *views) whyCopies(p lb.Placement) (text string) {
 
 // eventView is an event as the API shows it.
 type eventView struct {
-	At     time.Time   `json:"at"`
-	Kind   string      `json:"kind"`
-	Stream string      `json:"stream,omitempty"`
-	Origin lb.OriginID `json:"origin,omitempty"`
-	From   lb.OriginID `json:"from,omitempty"`
-	Peer   string      `json:"peer,omitempty"` // for leader, peer and health events
-	Epoch  uint64      `json:"epoch,omitempty"`
-	Reason string      `json:"reason,omitempty"`
+	At     time.Time   `json:"at"`               // when it happened
+	Kind   string      `json:"kind"`             // what happened, such as placed, moved or origin-down
+	Stream string      `json:"stream,omitempty"` // vhost/app/name, with percent escapes
+	Origin lb.OriginID `json:"origin,omitempty"` // the origin's id
+	From   lb.OriginID `json:"from,omitempty"`   // the id of the origin that had the stream before
+	Peer   string      `json:"peer,omitempty"`   // the peer's name, in events of leaders, peers, health and channels
+	Epoch  uint64      `json:"epoch,omitempty"`  // the epoch of the placement
+	Reason string      `json:"reason,omitempty"` // why it happened, for people
 
-	Verdict quality.Verdict `json:"verdict,omitempty"` // for health events
+	Verdict quality.Verdict `json:"verdict,omitempty"` // the new verdict, in an event of health
 
-	Input     string `json:"input,omitempty"` // of a channel, after a switch
-	FromInput string `json:"from_input,omitempty"`
+	Input     string `json:"input,omitempty"`      // the channel's input after a switch
+	FromInput string `json:"from_input,omitempty"` // the channel's input before a switch
 
-	Display    string `json:"display,omitempty"`
-	OriginName string `json:"origin_name,omitempty"`
-	FromName   string `json:"from_name,omitempty"`
+	Display    string `json:"display,omitempty"`     // the stream's name for people, without the default vhost
+	OriginName string `json:"origin_name,omitempty"` // the origin's name for people
+	FromName   string `json:"from_name,omitempty"`   // the name of the origin From
 
-	// The stream's state when the event was sent; not in a history.
-	Source string     `json:"source,omitempty"`
-	Copies []copyView `json:"copies,omitempty"`
+	Source string     `json:"source,omitempty"` // the placement's source when the event was sent; not in a history
+	Copies []copyView `json:"copies,omitempty"` // the placement's copies when the event was sent; not in a history
 }
 
 // liveEvent adds the state that a subscriber cannot derive from events.

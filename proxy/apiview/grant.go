@@ -13,13 +13,13 @@ import (
 // messages between peers and in a hot restart. The zero value means that the reason is not known: an earlier
 // release has admitted the client, or a peer that has since died.
 type Grant struct {
-	By     Basis     `json:"by,omitempty"`
+	By     Basis     `json:"by,omitempty"`     // what has admitted the client, such as default, rule, signature or stream key
 	Stream lb.Stream `json:"-"`                // a message has it beside the grant
-	Rule   int       `json:"rule,omitempty"`   // that decided on the stream, from 1 in the list of that time
-	KeyID  string    `json:"key_id,omitempty"` // of a stream key
+	Rule   int       `json:"rule,omitempty"`   // the rule that has decided, counted from 1 in the list of that time
+	KeyID  string    `json:"key_id,omitempty"` // the id of the stream key
 	Token  string    `json:"token,omitempty"`  // digest of the API token of an event stream or a preview, or the start of that
 	Edge   string    `json:"edge,omitempty"`   // digest of the token of the edge that the session comes from
-	Until  time.Time `json:"until,omitzero"`   // when it stops admitting new clients; zero: never
+	Until  time.Time `json:"until,omitzero"`   // when it stops admitting new clients; absent: never
 }
 
 // Basis is a way to be admitted.

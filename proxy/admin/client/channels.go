@@ -44,14 +44,14 @@ const AutoInput = channelview.AutoInput
 
 // SwitchRequest is the body of PUT /api/v1/channels/{vhost}/{app}/{name}/input.
 type SwitchRequest struct {
-	Input string `json:"input"` // its name, its number from 1, or [AutoInput]
+	Input string `json:"input"` // the input's name, its number from 1, or auto to end the pin
 }
 
 // ChannelRequest is the body of PUT /api/v1/channels/{vhost}/{app}/{name}. It is stored, so it may only gain fields.
 type ChannelRequest struct {
-	Inputs   []string `json:"inputs"` // streams or addresses, the best first
-	Outputs  []string `json:"outputs,omitempty"`
-	OnDemand bool     `json:"on_demand,omitempty"`
+	Inputs   []string `json:"inputs"`              // streams or addresses, the best first
+	Outputs  []string `json:"outputs,omitempty"`   // addresses to which the channel is also sent
+	OnDemand bool     `json:"on_demand,omitempty"` // run the channel only while it has viewers
 	// AddSilence gives the stream a sound track even if no input has one.
 	AddSilence bool `json:"add_silence,omitempty"`
 	// Try starts the channel, and delays the answer until it is on air or has failed, by 25 s at most.
@@ -62,7 +62,7 @@ type ChannelRequest struct {
 type AddedChannel struct {
 	Channel
 
-	Addresses []Address `json:"addresses"`
+	Addresses []Address `json:"addresses"` // where viewers play it
 }
 
 // AddChannel stores a channel beside those of the configuration, or replaces one that was added before.

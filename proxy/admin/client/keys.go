@@ -16,22 +16,22 @@ const keysPath = "/api/v1/keys"
 // KeyRequest is the body of POST /api/v1/keys.
 type KeyRequest struct {
 	Stream string `json:"stream"`         // app/name or vhost/app/name
-	Play   bool   `json:"play,omitempty"` // else the key is to publish
+	Play   bool   `json:"play,omitempty"` // the key is for players; else for a publisher
 	For    string `json:"for,omitempty"`  // a duration such as 12h or 30d; empty: until it is revoked
-	Note   string `json:"note,omitempty"` // one line of up to 256 bytes
-	Host   string `json:"host,omitempty"` // for the addresses; default: the peer's
+	Note   string `json:"note,omitempty"` // your own text: one line of up to 256 bytes
+	Host   string `json:"host,omitempty"` // the host in the addresses; default: the peer's
 }
 
 // StreamKey describes a stream key, without its secret.
 type StreamKey struct {
-	ID      string    `json:"id"`
-	Stream  string    `json:"stream"`
-	Display string    `json:"display"`
-	Play    bool      `json:"play"`
-	Created time.Time `json:"created"`
-	Expires time.Time `json:"expires,omitzero"` // zero: never
-	Expired bool      `json:"expired"`
-	Note    string    `json:"note"`
+	ID      string    `json:"id"`               // the key's id, which is no secret
+	Stream  string    `json:"stream"`           // vhost/app/name, with percent escapes
+	Display string    `json:"display"`          // the stream's name for people, without the default vhost
+	Play    bool      `json:"play"`             // the key is for players; else for a publisher
+	Created time.Time `json:"created"`          // when it was made
+	Expires time.Time `json:"expires,omitzero"` // when it stops admitting clients; absent: never
+	Expired bool      `json:"expired"`          // that time has passed
+	Note    string    `json:"note"`             // the text that was given with it
 }
 
 // CreatedKey is a new stream key. No later call returns its secret.
@@ -39,8 +39,8 @@ type CreatedKey struct {
 	StreamKey
 
 	Secret    string    `json:"secret"`           // the whole of an encoder's field "stream key"
-	Server    string    `json:"server,omitempty"` // for its field "server"; empty if RTMP is off
-	Addresses []Address `json:"addresses"`        // with the secret
+	Server    string    `json:"server,omitempty"` // for an encoder's field "server"; empty if RTMP is off
+	Addresses []Address `json:"addresses"`        // complete addresses with the secret
 	// Public has the addresses of viewers, without a secret. It is empty for a key to play.
 	Public []Address `json:"public,omitempty"`
 	// Closes says which clients the first key of a stream keeps out.
@@ -49,8 +49,8 @@ type CreatedKey struct {
 
 // Address is a signed address for one protocol.
 type Address struct {
-	Kind string `json:"kind"`
-	URL  string `json:"url"`
+	Kind string `json:"kind"` // the protocol that it is for
+	URL  string `json:"url"`  // the complete address
 }
 
 // KeyQuery selects a page of stream keys. The zero value selects the first 1000.

@@ -14,7 +14,7 @@ type EndShowRequest struct {
 
 // EndedShow is its result.
 type EndedShow struct {
-	HadEncoder bool `json:"had_encoder"` // it was disconnected
+	HadEncoder bool `json:"had_encoder"` // the show had an encoder, which was disconnected
 }
 
 // EndShow ends the show of a stream and disconnects its encoder. Each viewer is checked again for the next show.

@@ -14,13 +14,13 @@ const (
 
 // Finding is the result of one check.
 type Finding struct {
-	Check string `json:"check"`
-	Level Level  `json:"level"`
-	What  string `json:"what"`
+	Check string `json:"check"`        // what was checked
+	Level Level  `json:"level"`        // ok, warn, bad, or unknown if it could not be checked
+	What  string `json:"what"`         // the result, for people
 	Do    string `json:"do,omitempty"` // the suggested fix
 
-	Code Code   `json:"code,omitempty"`
-	Peer string `json:"peer,omitempty"` // with the code PortClosed
+	Code Code   `json:"code,omitempty"` // the subject, for programs, such as no_quorum; not all findings have one
+	Peer string `json:"peer,omitempty"` // with the code port_closed, the peer that has the port
 
 	// Past marks an event that has not recurred for a minute. For srsx status, it is no problem any more.
 	Past bool `json:"past,omitempty"`

@@ -28,7 +28,7 @@ type clientsQuestion struct {
 type Client struct {
 	Session
 
-	Reason string `json:"reason"`
+	Reason string `json:"reason"` // why it cannot follow its stream, or why it was cut
 }
 
 // Clients is a list of them, which may be shorter than its total.

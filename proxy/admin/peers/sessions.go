@@ -31,23 +31,23 @@ type sessionsAnswer struct {
 
 // Session is a session as the API shows it.
 type Session struct {
-	ID         string         `json:"id"` // unique in the cluster
-	Peer       string         `json:"peer"`
-	Stream     string         `json:"stream"`
-	Display    string         `json:"display,omitempty"` // set by the receiver, like Peer and OriginName
-	Origin     lb.OriginID    `json:"origin"`
-	OriginName string         `json:"origin_name,omitempty"`
-	Kind       string         `json:"kind"`
-	Publish    bool           `json:"publish"`
-	Client     netip.AddrPort `json:"client"`
-	Started    time.Time      `json:"started"`
-	BytesIn    int64          `json:"bytes_in"`
-	BytesOut   int64          `json:"bytes_out"`
+	ID         string         `json:"id"`                    // the session's id, unique in the cluster
+	Peer       string         `json:"peer"`                  // the peer that has it
+	Stream     string         `json:"stream"`                // vhost/app/name, with percent escapes
+	Display    string         `json:"display,omitempty"`     // the stream's name for people; the asking peer adds it
+	Origin     lb.OriginID    `json:"origin"`                // the origin's id
+	OriginName string         `json:"origin_name,omitempty"` // the origin's name for people
+	Kind       string         `json:"kind"`                  // how it gets or sends media, such as rtmp, flv, hls, whep or pull
+	Publish    bool           `json:"publish"`               // it publishes; else it plays
+	Client     netip.AddrPort `json:"client"`                // the client's IP address and port
+	Started    time.Time      `json:"started"`               // when it began
+	BytesIn    int64          `json:"bytes_in"`              // bytes of media from the client
+	BytesOut   int64          `json:"bytes_out"`             // bytes of media to the client
 
-	AdmittedBy proxy.Basis `json:"admitted_by,omitempty"`
-	KeyID      string      `json:"key_id,omitempty"`      // of its stream key
-	FromPeer   bool        `json:"from_peer,omitempty"`   // another peer or a channel, and so no viewer
-	WhyRelayed string      `json:"why_relayed,omitempty"` // of a WebRTC encoder that cannot change origins
+	AdmittedBy proxy.Basis `json:"admitted_by,omitempty"` // what has admitted it, such as default, rule, signature, stream key or hook
+	KeyID      string      `json:"key_id,omitempty"`      // the id of its stream key
+	FromPeer   bool        `json:"from_peer,omitempty"`   // the client is another peer or a channel, and so no viewer
+	WhyRelayed string      `json:"why_relayed,omitempty"` // why a WebRTC encoder is only relayed, and so cannot change origins
 }
 
 func viewSession(i sessions.Info) Session {

@@ -27,10 +27,10 @@ type Traffic struct {
 
 // StreamTraffic is the rate of one stream, in bytes a second.
 type StreamTraffic struct {
-	Stream   string `json:"stream"`
-	Sessions int    `json:"sessions"`
-	In       int64  `json:"in"`
-	Out      int64  `json:"out"`
+	Stream   string `json:"stream"`   // vhost/app/name, with percent escapes
+	Sessions int    `json:"sessions"` // the number of its sessions
+	In       int64  `json:"in"`       // from publishers, in bytes a second
+	Out      int64  `json:"out"`      // to viewers and edges, in bytes a second
 }
 
 // Traffic returns the rate of each peer, with up to limit streams. silent names those that did not answer.

@@ -23,46 +23,45 @@ const AutoInput = "auto"
 
 // Channel describes a channel, without the keys in its addresses.
 type Channel struct {
-	Stream     string          `json:"stream"`
-	Display    string          `json:"display"`
-	State      string          `json:"state"`
-	Input      string          `json:"input"`          // that is on air; may be empty
+	Stream     string          `json:"stream"`         // vhost/app/name, with percent escapes
+	Display    string          `json:"display"`        // the stream's name for people, without the default vhost
+	State      string          `json:"state"`          // on-air, off-air, starting, idle, unassigned or unknown
+	Input      string          `json:"input"`          // the input that is on air; may be empty
 	Reason     string          `json:"reason"`         // why that input is on air, or why none is
-	Since      time.Time       `json:"since,omitzero"` // of the last switch
+	Since      time.Time       `json:"since,omitzero"` // the time of the last switch
 	Pinned     string          `json:"pinned"`         // the input that an operator has chosen; may be empty
-	Switches   int             `json:"switches"`       // since its peer started it
-	Peer       string          `json:"peer"`           // that runs it; may be empty
+	Switches   int             `json:"switches"`       // the number of switches since its peer started it
+	Peer       string          `json:"peer"`           // the peer that runs it; may be empty
 	PeerReason string          `json:"peer_reason"`    // why it came to that peer; may be empty
-	OnDemand   bool            `json:"on_demand"`
-	Inputs     []ChannelInput  `json:"inputs"` // the best first
-	Outputs    []ChannelOutput `json:"outputs"`
+	OnDemand   bool            `json:"on_demand"`      // it runs only while it has viewers
+	Inputs     []ChannelInput  `json:"inputs"`         // its inputs, the best first
+	Outputs    []ChannelOutput `json:"outputs"`        // the addresses to which it is also sent
 }
 
 // ChannelInput is the state of an input: on-air, ready, impaired, connecting or down. It is idle or unknown if its
 // channel is. Older peers call an input with other codecs skipped.
 type ChannelInput struct {
-	Name   string    `json:"name"`
-	State  string    `json:"state"`
-	Reason string    `json:"reason"`
-	Since  time.Time `json:"since,omitzero"`
-	Pinned bool      `json:"pinned"`
+	Name   string    `json:"name"`             // the input's name, without secrets
+	State  string    `json:"state"`            // on-air, ready, impaired, connecting or down; idle or unknown if the channel is
+	Reason string    `json:"reason"`           // why it has that state; may be empty
+	Since  time.Time `json:"since,omitzero"`   // when that state began
+	Pinned bool      `json:"pinned"`           // an operator has chosen this input
 	Codecs string    `json:"codecs"`           // such as "H.264 and AAC"; empty while they are unknown
-	Format string    `json:"format,omitempty"` // the last known, such as "H.264, AAC 48 kHz stereo"
+	Format string    `json:"format,omitempty"` // the last known format, such as "H.264, AAC 48 kHz stereo"
 
-	// Warning says what viewers will notice when this input is on air, and Advice what to change.
-	Warning string `json:"warning,omitempty"`
-	Advice  string `json:"advice,omitempty"`
+	Warning string `json:"warning,omitempty"` // what viewers will notice when this input is on air
+	Advice  string `json:"advice,omitempty"`  // what to change about that
 }
 
 // ChannelOutput is the state of an output: sending, waiting, connecting or down. It is idle or unknown
 // if its channel is.
 type ChannelOutput struct {
-	Name     string    `json:"name"`
-	State    string    `json:"state"`
-	Reason   string    `json:"reason"`
-	Since    time.Time `json:"since,omitzero"`
-	Bytes    int64     `json:"bytes"`    // of media sent
-	Failures int       `json:"failures"` // attempts and connections that have failed
+	Name     string    `json:"name"`           // the output's name, without secrets
+	State    string    `json:"state"`          // sending, waiting, connecting or down; idle or unknown if the channel is
+	Reason   string    `json:"reason"`         // why it has that state; may be empty
+	Since    time.Time `json:"since,omitzero"` // when that state began
+	Bytes    int64     `json:"bytes"`          // bytes of media sent
+	Failures int       `json:"failures"`       // the number of attempts and connections that have failed
 }
 
 // The kinds of a [ChannelEvent].

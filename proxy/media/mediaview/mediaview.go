@@ -9,28 +9,28 @@ import (
 
 // Media describes a stream.
 type Media struct {
-	Tracks  []Track `json:"tracks,omitempty"`  // video first, then by ID
+	Tracks  []Track `json:"tracks,omitempty"`  // the tracks: video first, then by id
 	Encoder string  `json:"encoder,omitempty"` // what the encoder calls itself
 }
 
 // Track describes one track. A zero value means that the stream does not tell, or not yet. Rates
 // cover the last 4 to 12 seconds of media time, so a slow network does not change them.
 type Track struct {
-	Kind    string `json:"kind"` // Video or Audio
-	ID      int    `json:"id"`   // multitrack ID, PID, or the position among the RTP sources
-	Codec   string `json:"codec,omitempty"`
-	Profile string `json:"profile,omitempty"`
-	BitRate int    `json:"bits_per_second,omitempty"`
+	Kind    string `json:"kind"`                      // video or audio
+	ID      int    `json:"id"`                        // multitrack ID, PID, or the position among the RTP sources
+	Codec   string `json:"codec,omitempty"`           // the codec's name, such as H.264 or AAC
+	Profile string `json:"profile,omitempty"`         // the codec's profile, such as High
+	BitRate int    `json:"bits_per_second,omitempty"` // bits a second of media time
 
-	Width     int     `json:"width,omitempty"`
-	Height    int     `json:"height,omitempty"`
-	FrameRate float64 `json:"frames_per_second,omitempty"`
+	Width     int     `json:"width,omitempty"`             // in pixels
+	Height    int     `json:"height,omitempty"`            // in pixels
+	FrameRate float64 `json:"frames_per_second,omitempty"` // pictures a second of media time
 	// KeyFrameInterval is the longest recent distance between key frames, in seconds.
 	KeyFrameInterval float64 `json:"key_frame_interval_seconds,omitempty"`
 	BFrames          bool    `json:"b_frames,omitempty"` // frames were sent in another order than they are shown
 
-	SampleRate int `json:"sample_rate,omitempty"` // Hz
-	Channels   int `json:"channels,omitempty"`
+	SampleRate int `json:"sample_rate,omitempty"` // in Hz
+	Channels   int `json:"channels,omitempty"`    // the number of sound channels
 }
 
 // First returns the first track of a kind.

@@ -13,11 +13,11 @@ const maxPending = 16384 // hooks that are not applied yet
 
 // Callback is the body of one of SRS's HTTP hooks.
 type Callback struct {
-	Action string `json:"action"`
-	Server string `json:"server_id"`
-	VHost  Text   `json:"vhost"`
-	App    Text   `json:"app"`
-	Stream Text   `json:"stream"`
+	Action string `json:"action"`    // on_publish or on_unpublish
+	Server string `json:"server_id"` // the origin's server id
+	VHost  Text   `json:"vhost"`     // the stream's vhost
+	App    Text   `json:"app"`       // the stream's app
+	Stream Text   `json:"stream"`    // the stream's name, without the app
 }
 
 // IsOfPublisher reports whether the callback is on_publish or on_unpublish.

@@ -18,18 +18,18 @@ import (
 
 // Heartbeat is the body of a registration as SRS sends it.
 type Heartbeat struct {
-	IP        string         `json:"ip"`
-	Server    string         `json:"server"`
-	Service   string         `json:"service"`
-	PID       stringOrNumber `json:"pid"`
-	DeviceID  string         `json:"device_id"`
-	RTMP      []string       `json:"rtmp"`
-	HTTP      []string       `json:"http"`
-	API       []string       `json:"api"`
-	SRT       []string       `json:"srt"`
-	RTC       []string       `json:"rtc"`
-	RTSP      []string       `json:"rtsp"`
-	Summaries loadReport     `json:"summaries"`
+	IP        string         `json:"ip"`        // the address at which peers reach the origin
+	Server    string         `json:"server"`    // its id, which outlives a restart
+	Service   string         `json:"service"`   // the id of this run
+	PID       stringOrNumber `json:"pid"`       // the process id of this run
+	DeviceID  string         `json:"device_id"` // its name for people
+	RTMP      []string       `json:"rtmp"`      // its ports for RTMP, each as [host:]port
+	HTTP      []string       `json:"http"`      // its ports for HLS, HTTP-FLV and HTTP-TS, each as [host:]port
+	API       []string       `json:"api"`       // its ports for WHIP, WHEP and its own API, each as [host:]port
+	SRT       []string       `json:"srt"`       // its ports for SRT, such as 10080 or udp://0.0.0.0:10080
+	RTC       []string       `json:"rtc"`       // its ports for the media of WebRTC, such as 8000 or udp://0.0.0.0:8000
+	RTSP      []string       `json:"rtsp"`      // its ports for RTSP, each as [host:]port
+	Summaries loadReport     `json:"summaries"` // its load, in the form of SRS's /api/v1/summaries; optional
 }
 
 func (b *Heartbeat) lists() [lb.ProtocolCount]*[]string {

@@ -16,8 +16,8 @@ const HistoryLength = int(15 * time.Minute / HistoryStep)
 
 // Rate is the media traffic of one step, in bytes a second.
 type Rate struct {
-	In  int64 `json:"in"`
-	Out int64 `json:"out"`
+	In  int64 `json:"in"`  // from publishers, in bytes a second
+	Out int64 `json:"out"` // to viewers and edges, in bytes a second
 }
 
 type history struct {
