@@ -37,7 +37,7 @@ func edgeAPI(t *testing.T, role string) (api, uint64) {
 	if err := a.balancer.Register(t.Context(), lb.Registration{Origin: origin}); err != nil {
 		t.Fatal(err)
 	}
-	for _, kind := range []string{"pull", "rtmp", "flv", "whep"} {
+	for _, kind := range []proxy.Kind{"pull", "rtmp", "flv", "whep"} {
 		session, err := router.Open(t.Context(), proxy.Request{
 			Stream: lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "cam"}, Kind: kind, Shared: kind != "pull", TcURL: "rtmp://h/live?key=hidden",
 		})

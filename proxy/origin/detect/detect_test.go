@@ -244,3 +244,19 @@ func TestASilentOriginDelaysOnlyItsFirstCallers(t *testing.T) {
 		}
 	})
 }
+
+func TestEdgeLearnsTheLoginsBehindAPeer(t *testing.T) {
+	client := kind.Client{Origin: origin("o:1", "o:2"), Transport: &apis{answers: map[string]answer{
+		greeting: {302, "mediamtx", ""}, "o:2/v3/config/global/get": {200, "mediamtx", `{"authMethod":"jwt"}`},
+	}}}
+	atProxy, err := detect.Ask(t.Context(), client, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	peer, _ := detect.Named("srsx")
+	atEdge := peer.Dialect(kind.Identity{Features: kind.Fleet{Known: kind.Union(atProxy.Dialect)}.Features()})
+	if !atEdge.ChecksTokens || !slices.Contains(atEdge.TokenParameters, "token") || !slices.Contains(atEdge.LoginParameters, "pass") {
+		t.Errorf("dialect at the edge = %+v; want the origin's logins and tokens", atEdge)
+	}
+}

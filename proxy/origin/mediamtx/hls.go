@@ -7,10 +7,10 @@ import (
 	"srsx/proxy/origin/kind"
 )
 
-// SessionParameter has the secret of a session.
-const SessionParameter = "session"
+// sessionParameter has the secret of a session.
+const sessionParameter = "session"
 
-const secretPattern = SessionParameter + `=[[:xdigit:]]{8}(?:-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}`
+const secretPattern = sessionParameter + `=[[:xdigit:]]{8}(?:-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}`
 
 var (
 	secretInEntry = regexp.MustCompile(`stream\.m3u8\?(?:[^"\s]*&)?(` + secretPattern + `)`)
@@ -20,7 +20,7 @@ var (
 // sessions describes those of 1.18 and later. The request after the cookie check is authenticated, and only a client
 // without cookies gets the secret in its URIs. A session ends after 30 s without a request, and with its stream.
 func sessions() kind.Sessions {
-	return kind.Sessions{{Parameter: SessionParameter, Check: "cookieCheck=1", InEntry: secretInEntry, InURI: secretInURI}}
+	return kind.Sessions{{Parameter: sessionParameter, Check: "cookieCheck=1", InEntry: secretInEntry, InURI: secretInURI}}
 }
 
 // folderFile matches index.m3u8, video1_stream.m3u8 and 3f9c1d7e5b2a_video1_seg7.mp4. MediaMTX also
