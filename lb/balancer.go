@@ -139,7 +139,7 @@ type Candidate struct {
 	Far         bool    `json:"far,omitempty"`           // another origin is clearly nearer
 	Busy        bool    `json:"busy,omitempty"`          // it is at least half full, and clearly fuller than the others
 	Fullness    float64 `json:"fullness,omitempty"`      // the used share of its tightest resource; 1 is full
-	Tightest    string  `json:"tightest,omitempty"`      // that resource: cpu, connections, bandwidth or streams; empty: no limit is known
+	Tightest    string  `json:"tightest,omitempty"`      // its tightest resource: cpu, connections, bandwidth or streams; empty: no limit is known
 	RoundTripMS int64   `json:"round_trip_ms,omitempty"` // in milliseconds, from the publisher's peer, or else from this one
 }
 

@@ -126,7 +126,7 @@ type OriginLoad struct {
 	State          string   `json:"state"`           // up, down or draining
 	Streams        int      `json:"streams"`         // the number of its streams
 	Fullness       float64  `json:"fullness"`        // the used share of its tightest resource; 1 is full
-	Tightest       string   `json:"tightest"`        // that resource: cpu, connections, bandwidth or streams; empty: no limit is known
+	Tightest       string   `json:"tightest"`        // its tightest resource: cpu, connections, bandwidth or streams; empty: no limit is known
 	CPUPercent     float64  `json:"cpu_percent"`     // 100 is all that its process can use
 	Connections    int64    `json:"connections"`     // the number of its connections
 	MaxConnections int64    `json:"max_connections"` // the limit of Connections; 0: unknown

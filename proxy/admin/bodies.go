@@ -57,7 +57,7 @@ type (
 	}
 	clientList struct {
 		Total   int            `json:"total"`   // the number of such clients
-		Clients []peers.Client `json:"clients"` // up to 1000 of them
+		Clients []peers.Client `json:"clients"` // up to 1000 of the clients
 		Silent  []string       `json:"silent"`  // the peers that did not answer, and whose part is missing
 	}
 	cutList struct {
@@ -148,7 +148,7 @@ type (
 	leaderStatus struct {
 		Leader    string `json:"leader"`              // the leader's name; empty: none is known
 		Undecided string `json:"undecided,omitempty"` // why no stream can be placed now
-		Do        string `json:"do,omitempty"`        // the next step in that case
+		Do        string `json:"do,omitempty"`        // the next step while no stream can be placed
 		Alone     bool   `json:"alone,omitempty"`     // the peer still serves its own encoders
 	}
 	joinRequest struct {

@@ -42,7 +42,7 @@ type AddedEdge struct {
 	Name     string   `json:"name"`     // the token's name
 	Token    string   `json:"token"`    // the secret, which no later call returns
 	Upstream []string `json:"upstream"` // the entries of -upstream for the edge
-	Guessed  bool     `json:"guessed"`  // some of those entries have an address that may not be public
+	Guessed  bool     `json:"guessed"`  // some entries of Upstream have an address that may not be public
 }
 
 type edgeDrainRequest struct {

@@ -302,7 +302,7 @@ type PreviewRequest struct {
 // Preview is the response: a query that plays the stream whatever guards it.
 type Preview struct {
 	Query   string    `json:"query"`   // the parameters to add to a player's address
-	Expires time.Time `json:"expires"` // when they stop admitting players
+	Expires time.Time `json:"expires"` // when the Query stops admitting players
 }
 
 func (a *keysAPI) preview(r *http.Request, request PreviewRequest) (object, error) {

@@ -42,7 +42,8 @@ func TestClientKeepsItsReleasedFieldsAndMethods(t *testing.T) {
 	}
 
 	for line := range strings.Lines(string(released)) {
-		if line = strings.TrimSpace(line); !now.lines[line] {
+		line = strings.TrimSpace(line)
+		if !now.lines[line] {
 			t.Errorf("the client has lost %s", line)
 		}
 	}

@@ -23,7 +23,7 @@ type Signed struct {
 	Stream    string    `json:"stream"`    // [vhost/]app/name
 	Expires   time.Time `json:"expires"`   // when the signature stops admitting clients
 	Query     string    `json:"query"`     // the parameters to add to any address of the stream
-	Addresses []Address `json:"addresses"` // complete addresses with those parameters
+	Addresses []Address `json:"addresses"` // complete addresses with the Query
 }
 
 // Signer answers a request, whose stream and duration have been parsed. called is the host at which

@@ -49,7 +49,7 @@ type copyView struct {
 	OriginName string      `json:"origin_name"`        // the origin's name for people
 	State      string      `json:"state"`              // joining, live or leaving
 	Replaces   lb.OriginID `json:"replaces,omitempty"` // during a move, the id of the origin that this one replaces
-	Since      time.Time   `json:"since"`              // when that state began
+	Since      time.Time   `json:"since"`              // when its state began
 }
 
 func viewCopies(p lb.Placement, nameOf func(lb.OriginID) string) (list []copyView) {

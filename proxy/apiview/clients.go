@@ -17,6 +17,6 @@ type Clients struct {
 
 	// The most frequent reason. These are empty if no client was failed.
 	Reason Reason `json:"reason,omitempty"` // the code of the most frequent reason, such as no-origin or no-room
-	Text   string `json:"text,omitempty"`   // that reason for people, with an example
-	Do     string `json:"do,omitempty"`     // the next step
+	Text   string `json:"text,omitempty"`   // the most frequent reason for people, with an example
+	Do     string `json:"do,omitempty"`     // the next step for the operator
 }

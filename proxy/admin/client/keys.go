@@ -30,7 +30,7 @@ type StreamKey struct {
 	Play    bool      `json:"play"`             // the key is for players; else for a publisher
 	Created time.Time `json:"created"`          // when it was made
 	Expires time.Time `json:"expires,omitzero"` // when it stops admitting clients; absent: never
-	Expired bool      `json:"expired"`          // that time has passed
+	Expired bool      `json:"expired"`          // the time Expires has passed
 	Note    string    `json:"note"`             // the text that was given with it
 }
 

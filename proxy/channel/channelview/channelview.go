@@ -43,14 +43,14 @@ type Channel struct {
 type ChannelInput struct {
 	Name   string    `json:"name"`             // the input's name, without secrets
 	State  string    `json:"state"`            // on-air, ready, impaired, connecting or down; idle or unknown if the channel is
-	Reason string    `json:"reason"`           // why it has that state; may be empty
-	Since  time.Time `json:"since,omitzero"`   // when that state began
+	Reason string    `json:"reason"`           // why it has its state; may be empty
+	Since  time.Time `json:"since,omitzero"`   // when its state began
 	Pinned bool      `json:"pinned"`           // an operator has chosen this input
 	Codecs string    `json:"codecs"`           // such as "H.264 and AAC"; empty while they are unknown
 	Format string    `json:"format,omitempty"` // the last known format, such as "H.264, AAC 48 kHz stereo"
 
 	Warning string `json:"warning,omitempty"` // what viewers will notice when this input is on air
-	Advice  string `json:"advice,omitempty"`  // what to change about that
+	Advice  string `json:"advice,omitempty"`  // what to change about the Warning
 }
 
 // ChannelOutput is the state of an output: sending, waiting, connecting or down. It is idle or unknown
@@ -58,8 +58,8 @@ type ChannelInput struct {
 type ChannelOutput struct {
 	Name     string    `json:"name"`           // the output's name, without secrets
 	State    string    `json:"state"`          // sending, waiting, connecting or down; idle or unknown if the channel is
-	Reason   string    `json:"reason"`         // why it has that state; may be empty
-	Since    time.Time `json:"since,omitzero"` // when that state began
+	Reason   string    `json:"reason"`         // why it has its state; may be empty
+	Since    time.Time `json:"since,omitzero"` // when its state began
 	Bytes    int64     `json:"bytes"`          // bytes of media sent
 	Failures int       `json:"failures"`       // the number of attempts and connections that have failed
 }

@@ -152,7 +152,7 @@ func TestAdmittedClientReconnectsAtAnyPeerForAWhile(t *testing.T) {
 		var kind atomic.Value
 		kind.Store("rtmp")
 		go g.Run(t.Context(), func() []sessions.Info { //nolint:errcheck // always nil
-			return []sessions.Info{{Stream: play(address).Stream, Client: play(address).Client, Kind: fmt.Sprint(kind.Load())}}
+			return []sessions.Info{{Stream: play(address).Stream, Client: play(address).Client, Kind: proxy.Kind(fmt.Sprint(kind.Load()))}}
 		})
 		expect(t, g, play(address), "")
 		time.Sleep(time.Hour - time.Second)
