@@ -2,6 +2,7 @@ package mutation
 
 import (
 	"encoding/json"
+	"maps"
 	"os"
 	"path/filepath"
 	"strings"
@@ -27,6 +28,14 @@ func during(operation string) []string {
 
 // mutations are keyed by the invariant that each breaks.
 func mutations() map[string]mutation {
+	all := invariants()
+	maps.Copy(all, overloads())
+	maps.Copy(all, outages())
+
+	return all
+}
+
+func invariants() map[string]mutation {
 	crashes := []string{"srsx/cluster/store", "-run", "^TestAcknowledgedChangesSurviveEveryCrash$"}
 	rules := []string{"srsx/fsm", "-run", "^TestRules$"}
 	return map[string]mutation{

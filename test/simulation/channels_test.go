@@ -61,13 +61,9 @@ func (*studio) definitionsAt(id string) (definitions []control.Definition) {
 
 // TestChannels plays a tenth as many seeds as TestSeeds.
 func TestChannels(t *testing.T) {
-	from, count := *first, max(*seeds/10, 1)
-	if *seed != 0 {
-		from, count = *seed, 1
-	}
-	for n := from; n < from+count && !t.Failed(); n++ {
+	for _, n := range chosenSeeds(max(*seeds/10, 1)) {
 		t.Run(fmt.Sprint("seed ", n), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { playChannels(t, seededRand(n)) })
+			inBubble(t, func(t *testing.T) { playChannels(t, seededRand(n)) })
 		})
 	}
 }

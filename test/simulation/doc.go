@@ -1,14 +1,16 @@
 // Package simulation runs whole clusters on a fake clock: peers with
 // the real state machine, queues, leases, balancer and router, over a network
 // and a consensus that a seed drives. A minute of faults takes some
-// milliseconds, and the same seed gives the same minute.
+// milliseconds.
 //
-//	go test ./test/simulation -seeds 10000    many seeds
-//	go test ./test/simulation -seed 42 -v     one seed, with its trace
+// TestSeeds draws faults of peers and of their network. TestLaws adds media, health checks and the recovery
+// of sessions, and draws what operators do. A fault that a seed has found becomes a written scenario; see scene_test.go.
 //
-// TestLaws adds media, health checks and the recovery of sessions, and draws what operators do:
+// A seed fixes what is drawn, but Go still chooses the order of goroutines. So with plain go test, two
+// runs of a seed differ. make simulate fixes that order too, with test/tools/repeatable.sh:
 //
-//	go test ./test/simulation -run TestLaws -days 10000
+//	make simulate                         10,000 seeds
+//	make simulate TEST=TestLaws SEED=42   one seed, with its trace
 //
 // One test runs a large fleet on hashicorp/raft instead, and counts what its leader sends:
 //

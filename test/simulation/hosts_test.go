@@ -7,7 +7,6 @@ import (
 	"net/netip"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"srsx/lb"
@@ -20,7 +19,7 @@ const (
 	rebootPause = gop + 4*time.Second + 2*time.Second
 )
 
-// hostDays is the first seed of the days with whole hosts.
+// hostDays is added to the seed of a day with whole hosts.
 const hostDays = 1_000_000
 
 func addressOf(id string) netip.Addr { return netip.AddrFrom4([4]byte{192, 0, 2, id[0]}) }
@@ -29,8 +28,8 @@ func addressOf(id string) netip.Addr { return netip.AddrFrom4([4]byte{192, 0, 2,
 func playHostDay(t *testing.T, seed uint64) (s *site) {
 	t.Helper()
 
-	synctest.Test(t, func(*testing.T) {
-		s = &site{random: seededRand(seed), began: time.Now(), limit: 40, isStated: true}
+	inBubble(t, func(*testing.T) {
+		s = &site{random: seededRand(hostDays + seed), began: time.Now(), limit: 40, isStated: true}
 		r := s.random.forActor("site")
 		hosts := pick(r, 2, 2, 3)
 

@@ -4,7 +4,6 @@ import (
 	"flag"
 	"runtime"
 	"runtime/debug"
-	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -13,78 +12,68 @@ import (
 var (
 	first = flag.Uint64("first", 1, "the first seed to play")
 	seeds = flag.Uint64("seeds", 10*effort, "how many seeds to play")
-	seed  = flag.Uint64("seed", 0, "play this one until it fails again, and print its trace")
+	seed  = flag.Uint64("seed", 0, "play only this seed, and print its trace")
 )
 
-// replays limits the attempts to reproduce a run.
-const replays = 50
+// chosenSeeds returns count seeds from -first on, or only -seed.
+func chosenSeeds(count uint64) (all []uint64) {
+	if *seed != 0 {
+		return []uint64{*seed}
+	}
 
-// play runs a seed once. The runtime orders simultaneous timers at random, so a seed has a few
-// possible runs. One processor and no garbage collection keep them few.
-func play(t *testing.T, seed uint64) (w *world) {
+	for i := range count {
+		all = append(all, *first+i)
+	}
+
+	return all
+}
+
+// inBubble is synctest.Test with one processor and no garbage collection, as test/tools/repeatable.sh needs it.
+func inBubble(t *testing.T, test func(*testing.T)) {
 	t.Helper()
-	runtime.GC()
+
 	defer debug.SetGCPercent(debug.SetGCPercent(-1))
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
-	synctest.Test(t, func(*testing.T) {
+	runtime.GC()
+
+	synctest.Test(t, test)
+}
+
+// report fails the test if a seed has violations. It prints the trace of such a seed, and that of -seed.
+func report(t *testing.T, played uint64, trace, violations []string) {
+	t.Helper()
+
+	if len(violations) > 0 || *seed != 0 {
+		t.Logf("seed %d:\n%s", played, strings.Join(trace, "\n"))
+	}
+
+	if len(violations) > 0 {
+		t.Errorf("seed %d: %s\nAgain: make simulate TEST=%s SEED=%d", played, violations[0], t.Name(), played)
+	}
+}
+
+func play(t *testing.T, seed uint64) (w *world) {
+	t.Helper()
+
+	inBubble(t, func(*testing.T) {
 		w = newWorld(seed)
 		w.play()
 	})
+
 	return w
 }
 
 func TestSeeds(t *testing.T) {
-	if *seed != 0 {
-		replay(t)
-		return
-	}
 	var total counts
-	for s := *first; s < *first+*seeds; s++ {
+	for _, s := range chosenSeeds(*seeds) {
 		w := play(t, s)
 		total.add(w.checker.counts)
-		if len(w.checker.violations) > 0 {
-			t.Fatalf("seed %d: %s\n\nWhat happened:\n%s\n\nAgain: go test ./test/simulation -run TestSeeds -v -seed %d",
-				s, strings.Join(w.checker.violations, "\n"), strings.Join(w.trace, "\n"), s)
-		}
-	}
-	t.Logf("%d seeds: %+v", *seeds, total)
-}
 
-// In these seeds, a claim to publish is committed after its publisher has left, or its stream has moved.
-func TestPublisherFromAPartitionFollowsItsStream(t *testing.T) {
-	for _, s := range slices.Repeat([]uint64{1214, 3994, 8197}, 3) {
-		if w := play(t, s); len(w.checker.violations) > 0 {
-			t.Fatalf("seed %d: %s", s, strings.Join(w.checker.violations, "\n"))
+		report(t, s, w.trace, w.checker.violations)
+		if t.Failed() {
+			return
 		}
 	}
-}
 
-func replay(t *testing.T) {
-	t.Helper()
-	var w *world
-	for range replays {
-		w = play(t, *seed)
-		if len(w.checker.violations) > 0 {
-			t.Errorf("seed %d: %s", *seed, strings.Join(w.checker.violations, "\n"))
-			break
-		}
-	}
-	t.Logf("%+v\n%s", w.checker.counts, strings.Join(w.trace, "\n"))
-}
-
-// A failing seed is useful only if it is reproducible. Any two equal runs suffice, because
-// preemption can make a single run unique.
-func TestSeedsReplay(t *testing.T) {
-	for s := *first; s < *first+5; s++ {
-		before := [][]string{play(t, s).trace}
-		for again := false; !again; {
-			if len(before) > replays {
-				t.Errorf("seed %d was not reproduced in %d runs", s, replays)
-				break
-			}
-			trace := play(t, s).trace
-			again = slices.ContainsFunc(before, func(other []string) bool { return slices.Equal(trace, other) })
-			before = append(before, trace)
-		}
-	}
+	t.Logf("%+v", total)
 }

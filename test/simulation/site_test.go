@@ -56,13 +56,7 @@ func newSite(seed uint64) *site {
 	s := &site{random: seededRand(seed), began: time.Now()}
 	r := s.random.forActor("site")
 
-	s.net = newNetwork(s.random)
-	s.group = &group{net: s.net, random: s.random, members: make(map[string]*member)}
-	for i := range 1 + 2*r.IntN(2) {
-		p := &sitePeer{site: s, id: string(rune('a' + i)), disk: newDisk()}
-		s.peers = append(s.peers, p)
-		s.group.ids = append(s.group.ids, p.id)
-	}
+	s.addPeers(1 + 2*r.IntN(2))
 
 	origins := 2 + r.IntN(4)
 	for i := range origins * (2 + r.IntN(3)) {
@@ -72,8 +66,7 @@ func newSite(seed uint64) *site {
 	s.limit = 1000
 	s.isStated = chance(r, 70)
 	if s.isStated {
-		forChecks := 2 + 4*len(s.peers)
-		s.limit = max(len(s.residents)/(origins-1)+4, forChecks) + forChecks
+		s.limit = max(len(s.residents)/(origins-1)+4, s.forChecks()) + s.forChecks()
 	}
 
 	for i := range origins {
@@ -83,8 +76,29 @@ func newSite(seed uint64) *site {
 	return s
 }
 
+func (s *site) addPeers(count int) {
+	s.net = newNetwork(s.random)
+	s.group = &group{net: s.net, random: s.random, members: make(map[string]*member)}
+
+	for i := range count {
+		p := &sitePeer{site: s, id: string(rune('a' + i)), disk: newDisk()}
+		s.peers = append(s.peers, p)
+		s.group.ids = append(s.group.ids, p.id)
+	}
+}
+
+// forChecks is how many connections of a server's limit stay free for the checks of the peers; see balancing.md.
+func (s *site) forChecks() int { return 2 + 4*len(s.peers) }
+
 // play starts everything, and makes the operator work.
 func (s *site) play() {
+	defer s.open()()
+
+	s.operate(s.random.forActor("operator"))
+}
+
+// open starts the peers and servers, and waits until the residents are on the air.
+func (s *site) open() (stop func()) {
 	life, end := context.WithCancel(context.Background())
 	s.life = life
 
@@ -105,14 +119,14 @@ func (s *site) play() {
 	}
 	s.requireOnAir("the start", time.Minute)
 
-	s.operate(s.random.forActor("operator"))
-
-	end()
-	s.background.Wait()
-	for _, p := range s.peers {
-		p.kill()
+	return func() {
+		end()
+		s.background.Wait()
+		for _, p := range s.peers {
+			p.kill()
+		}
+		time.Sleep(time.Minute) // for the last checks
 	}
-	time.Sleep(time.Minute) // for the last checks
 }
 
 // await reports whether a condition comes true within a time.

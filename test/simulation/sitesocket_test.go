@@ -47,7 +47,7 @@ func (l line) dial(ctx context.Context, _, addr string) (net.Conn, error) {
 
 	s.deliverDelayed() // what was sent before an outage ended arrives before a later connection
 
-	c := &socket{line: l, server: o, port: port, readable: make(chan struct{}, 1)}
+	c := &socket{line: l, server: o, port: port, openedAt: time.Now(), readable: make(chan struct{}, 1)}
 	s.accept(c)
 
 	return c, nil
@@ -91,6 +91,7 @@ type socket struct {
 
 	server     *server
 	port       string
+	openedAt   time.Time
 	link       *link // nil for a check
 	isReleased bool  // by the server
 

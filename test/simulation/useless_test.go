@@ -19,12 +19,6 @@ func uselessOperations() []operation {
 		{"encoders have wrong keys", (*site).sendWrongKeys, false},
 		{"law 5: a peer loses large packets", (*site).narrowPeer, false},
 		{"law 1: all peers are slow", (*site).slowAllPeers, false},
-	}
-}
-
-// laterOperations are apart, so that a seed of uselessOperations keeps its meaning.
-func laterOperations() []operation {
-	return []operation{
 		{"law 5: an origin only sends heartbeats", (*site).wedgeOrigin, true},
 		{"law 2: FLV viewers come before their encoders", (*site).sendEarlyViewers, true},
 		{"busy origins take over", (*site).failOverToBusyOrigins, true},
