@@ -46,8 +46,15 @@ export GOFLAGS += -trimpath -gcflags=all=-dwarf=false
 .PHONY: help build install run test stalls test-all long real deps lint cross unit race unraced simulate mutate e2e e2e-long judge shows spellings
 .PHONY: fault faults chaos soak healthy fuzz bench bench-details bench-micro bench-quick tidy-check release manifests clean
 
-help: ## list the targets
-	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:[^#]*## /\t/' | expand -t 14
+# Prints a heading, and some targets with their comments. test/arch checks that none is left out.
+group = printf '\n%s\n' '$(1)'; for t in $(2); do sed -n "s/^$$t:.*\#\# /  $$t~/p" Makefile; done | tr '~' '\t' | expand -t 17
+help:
+	@$(call group,Every day,build run test lint test-all)
+	@$(call group,Set up and ship,deps install release clean)
+	@$(call group,One kind of test,unit race unraced e2e shows spellings judge fault manifests tidy-check)
+	@$(call group,Look for rare faults,simulate stalls fuzz mutate faults chaos)
+	@$(call group,Before a release,long real e2e-long soak healthy cross)
+	@$(call group,Measure,bench bench-quick bench-details bench-micro)
 
 build: ## build bin/srsx, one static binary
 	@echo "building bin/srsx $(VERSION); the first build downloads and compiles its libraries, which takes a minute or two"
@@ -125,9 +132,15 @@ race: ## the unit tests under the race detector
 unraced: ## what `make race` leaves out of the unit tests
 	go test -tags full -p 3 -parallel 8 -timeout 15m $(SERIAL) $(call tagged,!race) $(HARNESS)
 
+# The overlay makes a seed repeat. The first run compiles Go's own packages again, which takes a few minutes.
+OVERLAY  := .tools/repeatable
+ONE_SEED := $(if $(filter file,$(origin SEED)),,-seed $(SEED))
 simulate: SEEDS ?= 10000
-simulate: ## clusters on a fake clock and network, SEEDS of them (10000)
-	go test -count=1 -timeout 60m ./test/simulation -run 'TestSeeds$$|TestLaws' -v -seeds $(SEEDS) -days $(SEEDS)
+simulate: TEST ?= TestSeeds|TestLaws|TestRunsRepeat
+simulate: ## clusters on a fake clock and network; SEEDS=n (10000), or replay one with TEST=TestLaws SEED=n
+	flags='-tags repeatable -overlay $(OVERLAY)/overlay.json'; \
+	test/tools/repeatable.sh $(OVERLAY) || { flags=; echo 'Going on without the overlay: two runs of a seed may differ.'; }; \
+	go test -vet=off $$flags -count=1 -timeout 2h ./test/simulation -run '^($(TEST))$$' -v -seeds $(SEEDS) -days $(SEEDS) $(ONE_SEED)
 
 mutate: ## inject bugs one at a time and check that a test catches each
 	go test -tags full,long -count=1 -timeout 30m ./test/mutation -v
