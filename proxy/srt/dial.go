@@ -1,6 +1,7 @@
 package srt
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -104,24 +105,22 @@ func (f *flow) addPass(pass string) (err error) {
 	return err
 }
 
-// dialOrigin tries each of an origin's addresses. It returns [proxy.ErrUnreachable] if none
-// answers. u is nil for the first leg.
+// dialOrigin returns [proxy.ErrUnreachable] if no address of an origin answers. u is nil for the first leg.
 func (f *flow) dialOrigin(ctx context.Context, origin lb.Origin, u *follow.Upstream) (l *leg, err error) {
-	addrs, err := resolve(ctx, origin.Endpoints.SRT)
-	if err != nil {
-		return nil, fmt.Errorf("origin %s: %w", origin.ID, err)
-	}
 	dialled := tracing.Step(f.session.Context(), "dial") //nolint:contextcheck // the session's context carries the trace
 	defer func() { dialled(err) }()
 
-	err = dialEach(ctx, addrs, func(addr netip.AddrPort) error {
-		l = f.newLeg(u)
-		if l.later && f.needsCleanStart(origin) {
-			l.start.Store(&cleanStart{})
-		}
+	addr, err := addressOf(ctx, origin, f.server.config.OriginTimeout)
+	if err != nil {
+		return nil, fmt.Errorf("origin %s: %w", origin.ID, err)
+	}
 
-		return f.dialAddr(ctx, addr, l)
-	})
+	l = f.newLeg(u)
+	if l.later && f.needsCleanStart(origin) {
+		l.start.Store(&cleanStart{})
+	}
+
+	err = f.dialAddr(ctx, addr, l)
 	if err != nil {
 		return nil, fmt.Errorf("origin %s: %w", origin.ID, explainRejection(ctx, origin, err))
 	}
@@ -129,16 +128,26 @@ func (f *flow) dialOrigin(ctx context.Context, origin lb.Origin, u *follow.Upstr
 	return l, nil
 }
 
-// dialEach dials the addresses in turn until one answers, and returns the last result.
-func dialEach(ctx context.Context, addrs []netip.AddrPort, dial func(netip.AddrPort) error) (err error) {
-	for _, addr := range addrs {
-		err = dial(addr)
-		if !errors.Is(err, proxy.ErrUnreachable) || ctx.Err() != nil {
-			break
-		}
+// addressOf returns the address at which to call an origin. If its name has several, each gets the timeout to answer a probe.
+func addressOf(ctx context.Context, origin lb.Origin, timeout time.Duration) (netip.AddrPort, error) {
+	addrs, err := resolve(ctx, origin.Endpoints.SRT)
+	if err != nil {
+		return netip.AddrPort{}, err
+	}
+	if len(addrs) == 1 {
+		return addrs[0], nil
 	}
 
-	return err
+	lastStart := time.Duration(len(addrs)-1) * resendInterval
+	ctx, cancel := context.WithTimeoutCause(ctx, lastStart+timeout, errSilent)
+	defer cancel()
+
+	addr, err := firstToAnswer(ctx, addrs)
+	if err != nil {
+		return addr, fmt.Errorf("%w: %w", proxy.ErrUnreachable, cmp.Or(context.Cause(ctx), err))
+	}
+
+	return addr, nil
 }
 
 // resolve returns the addresses of the first UDP endpoint.

@@ -20,13 +20,41 @@ func Probe(ctx context.Context, endpoint string) error {
 	if err != nil {
 		return err
 	}
-	for _, addr := range addrs {
-		err = probe(ctx, addr)
-		if err == nil {
-			return nil
+
+	_, err = firstToAnswer(ctx, addrs)
+
+	return err
+}
+
+// firstToAnswer probes addresses in their order. The next one starts after a failure or a short silence, while the
+// earlier ones may still answer (RFC 8305 section 5). The error is that of the last probe.
+func firstToAnswer(ctx context.Context, addrs []netip.AddrPort) (netip.AddrPort, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+
+	type result struct {
+		addr netip.AddrPort
+		err  error
+	}
+	results := make(chan result, len(addrs))
+
+	for started, ended := 0, 0; ; {
+		if started < len(addrs) {
+			addr := addrs[started]
+			started++
+			go func() { results <- result{addr, probe(ctx, addr)} }()
+		}
+
+		select {
+		case <-time.After(resendInterval):
+			continue
+		case r := <-results:
+			ended++
+			if r.err == nil || ended == len(addrs) {
+				return r.addr, r.err
+			}
 		}
 	}
-	return err
 }
 
 func probe(ctx context.Context, addr netip.AddrPort) error {

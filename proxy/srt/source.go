@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/netip"
 	"strings"
 
 	"srsx/lb"
@@ -45,16 +44,12 @@ func (s Source) Open(ctx context.Context, session proxy.Session, ask edge.Reques
 }
 
 func (s Source) dial(ctx context.Context, permit *proxy.Permit, origin lb.Origin, ask edge.Request) (*feed, error) {
-	addrs, err := resolve(ctx, origin.Endpoints.SRT)
+	addr, err := addressOf(ctx, origin, connectTimeout)
 	if err != nil {
 		return nil, fmt.Errorf("origin %s: %w", origin.ID, err)
 	}
 
-	var conn *pullConn
-	err = dialEach(ctx, addrs, func(addr netip.AddrPort) (err error) {
-		conn, err = dialPull(ctx, permit, addr, s.streamIDOf(ask))
-		return err
-	})
+	conn, err := dialPull(ctx, permit, addr, s.streamIDOf(ask))
 	if err != nil {
 		return nil, fmt.Errorf("origin %s: %w", origin.ID, explainRejection(ctx, origin, err))
 	}
