@@ -23,6 +23,9 @@ import (
 // errSilent does not count as losing the stream.
 var errSilent = fmt.Errorf("upstream sends nothing: %w", os.ErrDeadlineExceeded)
 
+// errNoMedia is the end of a feed that upstream has accepted.
+var errNoMedia = fmt.Errorf("%w before any media", follow.ErrClosedEarly)
+
 // errOtherTracks ends a stream, so that its viewers reconnect; see [splice.VideoFinder].
 var errOtherTracks = fmt.Errorf("upstream has the pictures in another track now: %w", io.EOF)
 
@@ -73,6 +76,25 @@ type fetch struct {
 
 // Fetch follows the stream from origin to origin for as long as the session can.
 func (s *hubStream) Fetch(ctx context.Context, session proxy.Session, _ Request, progress Progress) error {
+	const maxTries = 3
+
+	for range maxTries {
+		err := s.follow(ctx, session, progress)
+		if !errors.Is(err, errNoMedia) || !s.lastMedia.IsZero() {
+			return err
+		}
+
+		err = session.Recover(ctx, session.Origin(), err) // it stays a refusal if upstream is healthy
+		if err != nil {
+			return err
+		}
+	}
+
+	return proxy.ErrOriginLost
+}
+
+// follow runs one fetch. None of its legs is left when it returns.
+func (s *hubStream) follow(ctx context.Context, session proxy.Session, progress Progress) error {
 	ctx, end := context.WithCancelCause(ctx)
 	defer end(nil)
 	f := &fetch{

@@ -175,7 +175,7 @@ func (l *leg) read(ctx context.Context) error {
 }
 
 // firstMessage reads the feed's first message, and accepts the viewers unless upstream refuses in
-// time. A feed that fails without a reason counts as refused.
+// time. A feed that fails without a reason gives errNoMedia.
 func (l *leg) firstMessage() (Message, error) {
 	var verdict sync.Once
 	defer verdict.Do(func() {}) // Accepted must not run after the return, or after a panic
@@ -186,7 +186,7 @@ func (l *leg) firstMessage() (Message, error) {
 		return m, err
 	}
 	if proxy.RefusalOf(err).Status == http.StatusBadGateway {
-		err = fmt.Errorf("%w before any media: %w", proxy.ErrRefused, err)
+		err = fmt.Errorf("%w: %w", errNoMedia, err)
 	}
 	return m, err
 }

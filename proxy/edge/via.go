@@ -200,11 +200,18 @@ func (d *viaSession) Targets() proxy.Targets {
 	return proxy.Targets{{Origin: d.Origin(), Role: proxy.Live}}
 }
 
-// Recover implements [proxy.Follower]. A peer that closes has already tried all origins. A silent one is kept
+// Recover implements [proxy.Follower]. A healthy peer that closes has already tried all origins. A silent one is kept
 // unless it has failed, because the media may only be held up on this edge's own line.
 func (d *viaSession) Recover(ctx context.Context, from lb.Origin, cause error) error {
 	if d.peer.Load() == nil {
 		return d.Session.Recover(ctx, from, cause)
+	}
+
+	if errors.Is(cause, follow.ErrClosedEarly) {
+		failure := d.via.line.Check(ctx, from, nil)
+		if failure != nil && ctx.Err() == nil {
+			return d.Unreachable(ctx, from, failure)
+		}
 	}
 
 	if !errors.Is(cause, errSilent) {

@@ -372,7 +372,6 @@ func TestPlayersOfAnEdgeSeeNoUpstreamDie(t *testing.T) {
 	waittest.Eventually(t, "four players, and one pull for each format", func() bool {
 		return edge.Metric(t, "srsx_sessions", `direction="play"`) == 4+2 && edge.Metric(t, "srsx_media_bytes_total", `direction="out"`) > 100_000
 	})
-	// An upstream that closes before any media looks like one that refuses.
 	waittest.Eventually(t, "the players of TS have media too", func() bool { return edge.Metric(t, "srsx_media_bytes_total", `kind="ts"`) > 0 })
 
 	used := edge.Placements(t)["lal/cam"].Origin

@@ -10,12 +10,13 @@ import (
 	"srsx/lb/jobs"
 	"srsx/proxy"
 	"srsx/proxy/panics"
+	"srsx/proxy/session/follow"
 	"srsx/proxy/transport/http1"
 )
 
 // openStream requests a live body. SRS sends no response head until the stream has a publisher, and
 // refuses by closing the connection. Both look like a failed origin, so a second request tells them
-// apart: the viewer of a healthy origin keeps waiting, or gets [proxy.ErrRefused].
+// apart: the viewer of a healthy origin keeps waiting, or gets [follow.ErrClosedEarly].
 func openStream(ctx context.Context, client *http1.Client, session proxy.Session, request *http1.OriginRequest, b wanted) (*http1.Response, error) {
 	ctx, abort := context.WithCancelCause(ctx) // otherwise it ends with the session
 	return openAbortable(ctx, abort, client, session, request, b)
@@ -43,7 +44,7 @@ func openAbortable(
 	case err != nil && ctx.Err() != nil:
 		err = context.Cause(ctx)
 	case errors.Is(err, io.ErrUnexpectedEOF) && client.IsHealthy(ctx, session):
-		err = proxy.ErrRefused
+		err = follow.ErrClosedEarly
 	}
 	return response, err
 }

@@ -2,6 +2,7 @@ package follow_test
 
 import (
 	"context"
+	"errors"
 	"io"
 	"testing"
 
@@ -29,6 +30,30 @@ func TestFirstRequestOutlastsMoreMovesThanFailures(t *testing.T) {
 		})
 		if err == nil || tries != want {
 			t.Errorf("moved %t: %v after %d tries; want an error after %d", moved, err, tries, want)
+		}
+	}
+}
+
+// judging is a session whose recovery has a fixed result.
+type judging struct {
+	restless
+
+	verdict error
+}
+
+func (s judging) Recover(context.Context, lb.Origin, error) error { return s.verdict }
+
+func TestEarlyCloseIsARefusalOnlyAtAHealthyOrigin(t *testing.T) {
+	for _, verdict := range []error{nil, follow.ErrClosedEarly, proxy.ErrOriginLost} {
+		answers := []error{follow.ErrClosedEarly, nil}
+		tries := 0
+
+		_, err := follow.OpenFirst(t.Context(), judging{verdict: verdict}, func(context.Context, context.CancelCauseFunc) error {
+			tries++
+			return answers[tries-1]
+		})
+		if !errors.Is(err, verdict) {
+			t.Errorf("got %v; want %v", err, verdict)
 		}
 	}
 }

@@ -3,6 +3,7 @@ package follow
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"syscall"
@@ -34,6 +35,10 @@ func DoubtOrigin(session proxy.Session) {
 	}
 }
 
+// ErrClosedEarly is a [proxy.ErrRefused], with the same text, for a player's connection that was closed before any media.
+// SRS refuses in that way, but an origin that dies looks the same. [proxy.Follower.Recover] tells them apart.
+var ErrClosedEarly = fmt.Errorf("%w", proxy.ErrRefused)
+
 // OpenFirst makes a player's first request, before there is a [Follower]. The origin may keep that
 // request waiting for a publisher. If the origin is lost meanwhile, OpenFirst cancels the request
 // and repeats it at the next origin. After a success, stop cancels the request's context.
@@ -58,9 +63,19 @@ func OpenFirst(
 			failures++
 		}
 		cancel(nil)
-		lost := errors.Is(err, proxy.ErrOriginLost) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET)
-		givesUp := !lost || failures == maxFailures || try == maxTries
-		if givesUp || session.Recover(ctx, session.Origin(), err) != nil {
+
+		mayBeRefused := errors.Is(err, ErrClosedEarly)
+		isCut := errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET)
+		lost := mayBeRefused || isCut || errors.Is(err, proxy.ErrOriginLost)
+		if !lost || failures == maxFailures || try == maxTries {
+			return nil, err
+		}
+
+		verdict := session.Recover(ctx, session.Origin(), err)
+		if verdict != nil && mayBeRefused {
+			return nil, verdict
+		}
+		if verdict != nil {
 			return nil, err
 		}
 	}
