@@ -6,6 +6,7 @@ import (
 	"runtime/debug"
 	"strings"
 	"testing"
+	"testing/cryptotest"
 	"testing/synctest"
 )
 
@@ -31,6 +32,8 @@ func chosenSeeds(count uint64) (all []uint64) {
 // inBubble is synctest.Test with one processor and no garbage collection, as test/tools/repeatable.sh needs it.
 func inBubble(t *testing.T, test func(*testing.T)) {
 	t.Helper()
+
+	cryptotest.SetGlobalRandom(t, 1) // for stream keys
 
 	defer debug.SetGCPercent(debug.SetGCPercent(-1))
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
