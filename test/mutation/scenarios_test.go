@@ -68,7 +68,7 @@ func overloads() map[string]mutation {
 	}
 }
 
-// outages are the other bugs that seeds have found. They kept streams off the air.
+// outages are the other bugs with a written scenario. They kept streams off the air, or at the wrong origin.
 func outages() map[string]mutation {
 	return map[string]mutation{
 		"the last origin needs a probe too": {
@@ -78,6 +78,10 @@ func outages() map[string]mutation {
 		"an origin that failed with others needs a probe": {
 			"lb/replicated/probe.go", "rootCause(reason) == liveness.FailsWithOthers", "false",
 			scene("OriginThatFailedWithOthersNeedsAProbe"), "has brought it up",
+		},
+		"a move ends while its encoder keeps reconnecting": {
+			"proxy/session/routing/follow.go", "!hasLeft", "hasLeft",
+			scene("DrainEndsWhileTheEncoderKeepsReconnecting"), "the drain ends",
 		},
 		"peers hear of a refusal": {
 			"proxy/origin/health/news.go", "m.told.Add(1) <= maxNews", "false",

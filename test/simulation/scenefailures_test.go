@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"context"
 	"errors"
 	"io"
 	"testing"
@@ -11,7 +12,7 @@ import (
 	"srsx/proxy"
 )
 
-// These scenarios are about where streams go after an origin has failed.
+// These scenarios are about where streams go when an origin fails or is drained.
 
 func TestHeartbeatsDoNotBringUpTheLastOriginWhileItHangs(t *testing.T) {
 	withScene(t, 1, func(s scene) {
@@ -123,5 +124,38 @@ func TestLateClaimOfAPublisherAtTheOldOriginIsTakenBack(t *testing.T) {
 		if p, _, _ := s.balancer().Lookup(stream); p.Publishing {
 			s.t.Errorf("the stream seems fed at %s, but its encoder is at %s", p.Origin, old.ID)
 		}
+	})
+}
+
+// Each session of the encoder ends before its next key frame, so none can complete a move.
+func TestDrainEndsWhileTheEncoderKeepsReconnecting(t *testing.T) {
+	withScene(t, 3, func(s scene) {
+		drained := s.addServer()
+		viewer := s.newUser(rtmpViewer, 0, 0)
+		s.startUsers(viewer)
+
+		u := s.newUser(encoder, 0, 0)
+		u.hasOneKeyFrame = true
+		s.background.Go(func() {
+			for s.life.Err() == nil {
+				ctx, cancel := context.WithTimeoutCause(s.life, 5*time.Second, proxy.ErrPublisherLost)
+				s.logf("%s: %v", u.name, u.connect(ctx, s.peers[0].run()))
+				cancel()
+				time.Sleep(mediaTick)
+			}
+		})
+
+		s.awaitOnAir(time.Minute, viewer)
+		s.addServer()
+		s.must(s.balancer().Evacuate(s.life, drained.ID, time.Time{}))
+		s.eventually("the drain ends", time.Minute, func() bool { return s.status(drained).Streams == 0 })
+
+		s.residents = append(s.residents, viewer)
+		s.requireOnAir("the drain", returnPause)
+		s.locked(func() {
+			if viewer.cut != nil {
+				s.t.Errorf("the viewer was cut: %v", viewer.cut)
+			}
+		})
 	})
 }

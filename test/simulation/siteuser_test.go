@@ -38,10 +38,11 @@ type user struct {
 	role   role
 	stream lb.Stream
 
-	hasWrongKey bool
-	shuns       string    // a peer
-	only        *sitePeer // may be nil
-	query       string
+	hasWrongKey    bool
+	hasOneKeyFrame bool      // at the start of each session
+	shuns          string    // a peer
+	only           *sitePeer // may be nil
+	query          string
 
 	peer    string    // of its latest session
 	mediaAt time.Time // when media last passed between it and a server
@@ -245,11 +246,12 @@ func (l *link) publish(sinceKeyFrame time.Duration) {
 		return
 	}
 
-	if sinceKeyFrame == 0 && l.isPrepared && !l.isActive {
+	isKeyFrame := sinceKeyFrame == 0 && !l.user.hasOneKeyFrame
+	if isKeyFrame && l.isPrepared && !l.isActive {
 		l.isActive = true
 		l.upstream.Ready(0)
 	}
-	if sinceKeyFrame == 0 {
+	if isKeyFrame {
 		l.upstream.KeyFrame()
 	}
 

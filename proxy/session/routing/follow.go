@@ -138,6 +138,21 @@ func (s *session) Joined(origin lb.Origin, err error) {
 	s.connector.Balancer().FeedEnded(lease, origin.ID, cause)
 }
 
+// completeMove is for a session that ends. If an encoder has come and gone during one move, its sessions may all be too
+// short for a move. So the next origin takes over without a key frame, and the encoder's next session starts there.
+func (s *session) completeMove(lease lb.Lease, end error) {
+	hasLeft := proxy.IsNormalEnd(end) || errors.Is(end, proxy.ErrPublisherLost)
+	if !s.Request.Publish || !hasLeft || s.Bytes() == 0 {
+		return
+	}
+
+	for _, c := range lease.Placement.Copies { // as the session found them
+		if c.State == lb.Joining && c.Replaces != "" {
+			s.connector.Balancer().FeedStarted(lease, c.Origin)
+		}
+	}
+}
+
 func (s *session) Left(origin lb.Origin) {
 	if lease, held := s.Lease(); held && s.Request.Publish {
 		if s.switchToCopy(origin.ID) {

@@ -189,6 +189,9 @@ func (s *session) End(err error) {
 		s.Cancel(context.Canceled)
 		s.leaseMu.Lock() // a Dial in progress may still change the lease
 		lease, held := s.Lease()
+		if held {
+			s.completeMove(lease, err)
+		}
 		if held && s.deservesGrace(err) {
 			s.router.startGrace(lease, s.Credentials)
 		}
