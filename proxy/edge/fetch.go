@@ -84,9 +84,13 @@ func (s *hubStream) Fetch(ctx context.Context, session proxy.Session, _ Request,
 			return err
 		}
 
-		err = session.Recover(ctx, session.Origin(), err) // it stays a refusal if upstream is healthy
-		if err != nil {
+		// Only upstream's health decides. A peer passes its origin's refusal on with a reason that reads like a failure.
+		verdict := session.Recover(ctx, session.Origin(), errNoMedia)
+		if errors.Is(verdict, errNoMedia) {
 			return err
+		}
+		if verdict != nil {
+			return verdict
 		}
 	}
 
