@@ -91,7 +91,7 @@ func (n *numbering) join(before, listed *window, placeOf func(segment) place) *w
 	}
 	if before.last().Run != n.Run {
 		w.Length = len(before.Segments)
-		if before.hasStart() && cmp.Or(before.Length, unlimited) == unlimited {
+		if len(n.Former) > 0 && n.Former[0].IsPlanned && before.hasStart() && cmp.Or(before.Length, unlimited) == unlimited {
 			w.Length = unlimited
 		}
 	}
@@ -132,7 +132,7 @@ func (n *numbering) firstAvailable(before, w *window, placeOf func(segment) plac
 		}
 
 		at := placeOf(s)
-		if at == lost && i > 0 { // the last may have been on its way
+		if at == lost && i > 0 && earlier[i-1].Run == s.Run { // the last may have been on its way
 			at = min(placeOf(earlier[i-1]), inStore)
 		}
 
