@@ -248,7 +248,6 @@ func (a *agent) openRouter(tracer trace.Tracer) {
 	a.guard = a.newGuard()
 	a.secrets.SetStreamKeys(a.guard.Keys())
 
-	a.adviser = advice.New(a.kinds, a.balancer)
 	a.static = a.newKeeper()
 	a.origins = &origins.Static{Keeper: a.static, Configs: a.configs}
 
@@ -273,6 +272,8 @@ func (a *agent) openRouter(tracer trace.Tracer) {
 		EvictElsewhere: a.evictElsewhere, BeforeDial: a.kinds.BeforeDial, ConfirmAddress: a.static.Confirm,
 		DropOrphan: a.dropOrphan, ServesAlone: c.ServeAlone, PublishersAt: a.publishersAt(), IsLogSilent: a.isLogSilent,
 	})
+
+	a.adviser = advice.New(a.kinds, currentBalancer{a.balancer, a.router})
 
 	if a.predecessor != nil {
 		a.predecessor.Mirror(a.router, a.inherited.Sessions)
