@@ -137,16 +137,17 @@ func (d *description) isBackChannel(track *offer) bool {
 	return !track.isVideo && track.isSendOnly && slices.ContainsFunc(d.tracks, isPlainSound)
 }
 
-// preferAAC lets the first track of AAC change places with the first track of sound.
-func (d *description) preferAAC() {
-	isSound := func(o *offer) bool { return !o.isVideo && !d.isBackChannel(o) }
-	first := slices.IndexFunc(d.tracks, isSound)
-
+// prefer lets the first track with a codec change places with the first track of its kind.
+func (d *description) prefer(codec string) {
 	for i, o := range d.tracks {
-		if name, _, _ := o.formats[0].split(); name == "MPEG4-GENERIC" && isSound(o) {
-			d.tracks[first], d.tracks[i] = o, d.tracks[first]
-			return
+		if name, _, _ := o.formats[0].split(); name != codec || d.isBackChannel(o) {
+			continue
 		}
+
+		first := slices.IndexFunc(d.tracks, func(other *offer) bool { return other.isVideo == o.isVideo && !d.isBackChannel(other) })
+		d.tracks[first], d.tracks[i] = o, d.tracks[first]
+
+		return
 	}
 }
 

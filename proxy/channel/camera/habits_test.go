@@ -416,3 +416,24 @@ func TestOfTwoSoundsOneIsTakenThatTheOriginsCanUse(t *testing.T) {
 		})
 	}
 }
+
+func TestOfTwoVideosOneIsTakenThatTheOriginsCanUse(t *testing.T) {
+	for noH265, want := range map[bool]string{true: codec.H264, false: codec.H265} {
+		synctest.Test(t, func(t *testing.T) {
+			h := replacing(videoSDP, "m=video 0 RTP/AVP 96\r\na=rtpmap:96 H265/90000\r\n"+otherSDP+videoSDP)
+			client := NewClient(&oddCamera{habit: h, film: fakeFilm(h)})
+			client.Origins = fleetOf{NoH265: noH265}
+
+			_, err := play(t, client, h.addressAt("10.0.0.1"))
+			if tookH264 := err == nil; tookH264 != noH265 { // the other track is silent
+				t.Errorf("want the track with %s; the error is %v", want, err)
+			}
+		})
+
+		program := transportStream{out: &output{}, prefersH264: noH265}
+		program.readProgram([]byte("\x24\xe1\x00\xf0\x00\x1b\xe1\x01\xf0\x00"))
+		if got := program.video.sets.codec; got != want {
+			t.Errorf("of MPEG-TS it takes %s; want %s", got, want)
+		}
+	}
+}

@@ -24,7 +24,7 @@ type Source struct {
 	end     context.CancelCauseFunc
 	session *session // nil until it has connected
 
-	prefersAAC bool
+	origins kind.Dialect
 
 	tracks []track
 	out    output
@@ -62,7 +62,7 @@ func open(ctx context.Context, dialer Dialer, address Address, origins kind.Dial
 	timeout := time.AfterFunc(answerTimeout, func() { end(errNoAnswer) })
 	defer timeout.Stop()
 
-	s := &Source{ctx: ctx, end: end, prefersAAC: origins.NoG711}
+	s := &Source{ctx: ctx, end: end, origins: origins}
 	isOpen := false
 	defer func() {
 		if !isOpen { // also after a panic
@@ -105,7 +105,7 @@ func (s *Source) connect(dialer Dialer, first Address, timeout *time.Timer) (err
 		}
 
 		s.session.close()
-		*s = Source{ctx: s.ctx, end: s.end, prefersAAC: s.prefersAAC}
+		*s = Source{ctx: s.ctx, end: s.end, origins: s.origins}
 		address, err = address.redirectTo(refused.location)
 		if err != nil {
 			return err
@@ -132,8 +132,11 @@ func (s *Source) negotiate() error {
 
 	d := parseDescription(answer, target)
 	s.session.base = d.base
-	if s.prefersAAC {
-		d.preferAAC()
+	if s.origins.NoG711 {
+		d.prefer("MPEG4-GENERIC")
+	}
+	if s.origins.NoH265 {
+		d.prefer("H264")
 	}
 
 	return s.setUpTracks(&d)
@@ -184,7 +187,7 @@ func (s *Source) newTrack(o *offer) (t track, unreadable Error) {
 		case o.isVideo && (name == "H265" || name == "HEVC"):
 			t.depacketizer = newVideo(&s.out, codec.H265, f)
 		case o.isVideo && name == "MP2T":
-			t.depacketizer = &transportStream{out: &s.out}
+			t.depacketizer = &transportStream{out: &s.out, prefersH264: s.origins.NoH265}
 		case o.isVideo:
 			unreadable = errVideo(f.displayName())
 		case name == "MPEG4-GENERIC":

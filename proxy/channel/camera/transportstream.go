@@ -18,6 +18,8 @@ type transportStream struct {
 	audio   *audio // nil until a frame has shown its configuration
 	picture pes
 	sound   pes
+
+	prefersH264 bool // to an earlier H.265
 }
 
 // pes collects one PES packet of a PID.
@@ -49,7 +51,9 @@ func (t *transportStream) read(p packet) {
 
 func (t *transportStream) readProgram(list []byte) {
 	for s := range ts.Streams(list) {
-		if (s.Codec == codec.H264 || s.Codec == codec.H265) && t.video == nil {
+		isFirst := t.video == nil && (s.Codec == codec.H264 || s.Codec == codec.H265)
+		isBetter := t.video != nil && t.prefersH264 && s.Codec == codec.H264 && t.video.sets.codec != codec.H264
+		if isFirst || isBetter {
 			t.video = newVideo(t.out, s.Codec, format{})
 			t.picture.pid = s.PID
 		}

@@ -17,6 +17,9 @@ import (
 const (
 	maxPicture = 8 << 20 // bytes
 	maxReorder = 4       // pictures, unless the SPS announces more
+
+	// calmTime is how long a precaution must have been needless before it ends.
+	calmTime = 10 * time.Second
 )
 
 // video is a track of H.264 or H.265. It joins NAL units into pictures, and units.go takes them out of packets.
@@ -32,10 +35,10 @@ type video struct {
 	fragments      []byte // of one NAL unit
 	fragmentsStamp uint32
 
-	trustsMarker bool // RTP's marker has come at the end of a picture
-	marksSlices  bool // it has also come within one
-	hasBSlices   bool // of H.264
-	hasKeyFrames bool // the stream has shown a proper one
+	trustsMarker bool      // RTP's marker has come at the end of a picture
+	wrongMarkAt  time.Time // when it last came within one; zero once that is forgotten
+	hasBSlices   bool      // of H.264, since the last key frame
+	hasKeyFrames bool      // the stream has shown a proper one
 }
 
 // picture collects the NAL units of one access unit.
@@ -113,10 +116,14 @@ func (v *video) add(unit []byte, stamp uint32) {
 	p := &v.next
 	switch {
 	case isFurtherSlice && !p.hasSlice: // its picture is gone
-		v.marksSlices = v.marksSlices || stamp == p.stamp
+		if stamp == p.stamp {
+			v.wrongMarkAt = v.out.now
+		}
 		return
 	case isFurtherSlice:
-		v.marksSlices = v.marksSlices || p.isMarked
+		if p.isMarked {
+			v.wrongMarkAt = v.out.now
+		}
 	case stamp != p.stamp, p.isMarked:
 		v.trustsMarker = v.trustsMarker || p.isMarked
 		v.finish()
@@ -153,7 +160,7 @@ func (v *video) add(unit []byte, stamp uint32) {
 // mark takes RTP's marker. Where that is reliable, a picture need not wait for the next one.
 func (v *video) mark() {
 	v.next.isMarked = v.next.hasSlice
-	if v.trustsMarker && !v.marksSlices {
+	if v.trustsMarker && v.wrongMarkAt.IsZero() {
 		v.finish()
 	}
 }
@@ -189,6 +196,7 @@ func (v *video) finish() {
 	if p.isKey {
 		kind = tag.KeyFrame
 		header = v.sets.newHeader()
+		v.endPrecautions()
 	}
 
 	line := &v.out.timeline
@@ -212,6 +220,14 @@ func (v *video) finish() {
 	v.out.write(splice.Video, decoded, slices.Concat(tag.Head(v.sets.codec, kind, delay), p.data))
 }
 
+// endPrecautions runs after a key frame, because some cameras cut no other picture into slices.
+func (v *video) endPrecautions() {
+	v.hasBSlices = false
+	if v.out.now.Sub(v.wrongMarkAt) >= calmTime {
+		v.wrongMarkAt = time.Time{}
+	}
+}
+
 // decodingOrder derives the decoding times that FLV needs and RTP lacks. They are the presentation times,
 // sorted, and late by as many pictures as the encoder reorders. It reads no slice, so no camera's way to
 // number its pictures can make it fail.
@@ -220,12 +236,21 @@ type decodingOrder struct {
 	waiting []time.Duration // presentation times, sorted
 	taken   time.Duration   // the last of those
 	last    time.Duration   // result
+
+	neededAt time.Duration // the result when a picture last needed the whole depth, or when that fell
 }
 
 // timeOf returns rising times. announced is the depth in the SPS, which H.264 may leave out.
 func (o *decodingOrder) timeOf(shown time.Duration, announced int) time.Duration {
 	if shown < o.taken && o.depth < maxReorder {
 		o.depth++
+	}
+
+	if len(o.waiting) == 0 || shown < o.waiting[0] {
+		o.neededAt = o.last
+	} else if o.last-o.neededAt >= calmTime {
+		o.neededAt = o.last
+		o.depth--
 	}
 	o.depth = max(o.depth, announced)
 
@@ -235,7 +260,7 @@ func (o *decodingOrder) timeOf(shown time.Duration, announced int) time.Duration
 
 	o.waiting = append(o.waiting, shown)
 	slices.Sort(o.waiting)
-	if len(o.waiting) > o.depth {
+	for len(o.waiting) > o.depth {
 		o.taken = o.waiting[0]
 		o.waiting = slices.Delete(o.waiting, 0, 1)
 	}

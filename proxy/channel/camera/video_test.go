@@ -16,16 +16,54 @@ func TestDecodingTimesAreEvenWithBFrames(t *testing.T) {
 	for _, announced := range []int{0, 2} {
 		var order decodingOrder
 		var last time.Duration
-		for n := range 40 {
+		for n := range 1000 {
 			shown := time.Second + time.Duration(n/4*4+[]int{4, 2, 1, 3}[n%4])*frame
 			decoded := order.timeOf(shown, announced)
 
-			hasSettled := n > 8
+			dropsFirstGuess := announced == 0 && n == 258 // that was one picture too deep
+			hasSettled := n > 8 && !dropsFirstGuess
 			isLate := decoded > shown && hasSettled
 			if decoded <= last || isLate || (hasSettled && decoded-last != frame) {
 				t.Fatalf("depth %d: picture %d is shown at %s, and decoded at %s after %s", announced, n, shown, decoded, last)
 			}
 			last = decoded
+		}
+	}
+}
+
+func TestReorderDepthFallsWhenPicturesAreInOrderAgain(t *testing.T) {
+	const frame = 40 * time.Millisecond
+
+	for _, announced := range []int{0, 2} {
+		order := decodingOrder{depth: maxReorder}
+		var delay time.Duration
+		for shown := time.Second; shown < time.Minute; shown += frame {
+			delay = shown - order.timeOf(shown, announced)
+		}
+
+		if delay != time.Duration(announced)*frame {
+			t.Errorf("depth %d: after a minute, a picture is shown %s after it is decoded", announced, delay)
+		}
+	}
+}
+
+func TestMarkerIsTrustedAgainAfterAKeyFrameWithoutAWrongOne(t *testing.T) {
+	const gop = 400 // pictures; longer than calmTime
+
+	out := &output{now: time.Now()}
+	v := newVideo(out, codec.H264, format{})
+	for n := range 3 * gop {
+		out.now = out.now.Add(40 * time.Millisecond)
+		stamp := uint32(n * 3600)
+		if n%gop == 0 {
+			v.read(packet{isMarked: n < 2*gop, stamp: stamp, payload: []byte("\x65\x88")})
+			v.read(packet{isMarked: true, stamp: stamp, payload: []byte("\x65\x08")})
+		} else {
+			v.read(packet{isMarked: true, stamp: stamp, payload: []byte("\x41\x9a")})
+		}
+
+		if waits := v.next.hasSlice; waits != (n <= 2*gop) {
+			t.Fatalf("picture %d waits for the next one: %t", n, waits)
 		}
 	}
 }

@@ -91,6 +91,7 @@ func union(a, b kind.Dialect) kind.Dialect {
 	all.LooseQueries = a.LooseQueries || b.LooseQueries
 	all.URLLogins = a.URLLogins || b.URLLogins
 	all.NoG711 = a.NoG711 || b.NoG711
+	all.NoH265 = a.NoH265 || b.NoH265
 	if all.IsFolderFile == nil {
 		all.IsFolderFile = b.IsFolderFile // only one product has folders
 	}

@@ -40,5 +40,6 @@ func (Nginx) Identify(_ context.Context, _ kind.Client, g kind.Greeting) (kind.I
 func (n Nginx) Dialect(id kind.Identity) kind.Dialect {
 	d := n.Kind.Dialect(id)
 	d.NoFLV = true
+	d.NoH265 = true
 	return d
 }

@@ -34,6 +34,8 @@ type Dialect struct {
 	Multitrack bool
 	// NoG711 means that the origin drops G.711 from an RTMP publisher, or cuts that publisher.
 	NoG711 bool
+	// NoH265 means that the origin cannot serve H.265 from an RTMP publisher.
+	NoH265 bool
 	// NeedsCleanStart means that a recording is out of sync unless picture and sound begin together.
 	NeedsCleanStart bool
 	// DropsPlaylists means that a stream's HLS playlist goes with its publisher.
@@ -73,7 +75,7 @@ const (
 	WebRTC Format = "WebRTC"
 )
 
-// Fleet says which addresses the origins take together. Only the fields about names count, and NoG711.
+// Fleet says which addresses the origins take together. Only the fields about names count, and those about codecs.
 type Fleet struct {
 	// Known has the addresses of the origins that have answered. It decides what a request is called.
 	Known Dialect
