@@ -25,9 +25,11 @@ type broadcast struct {
 // for an encoder that returns. The caller holds the lock.
 func (c *Channel) publish(ctx context.Context, f *feed, wanted format) {
 	var at uint32 = startTime
+	var pictures earlyKey
 	if old := c.broadcast; old != nil {
 		c.log.InfoContext(ctx, "channel changed its format", "from", old.joiner.format.String(), "to", wanted.String())
 		at = old.joiner.nextTime(&f.queue[0])
+		pictures = old.joiner.earlyKey
 		old.end(errContinued)
 	} else if c.inherited != nil {
 		at = c.inherited.timeOf(&f.queue[0])
@@ -35,6 +37,7 @@ func (c *Channel) publish(ctx context.Context, f *feed, wanted format) {
 	}
 
 	c.broadcast = c.startBroadcast(ctx, wanted, at)
+	c.broadcast.joiner.earlyKey = pictures
 }
 
 // startBroadcast connects to the origin. The caller holds the lock.

@@ -135,12 +135,19 @@ func (d *decoder) decodeFrame(a arrival, e *encoder, at uint32) (problem string)
 	if isNewRun {
 		d.runs = append(d.runs, run{name: e.name, from: at, at: a.at, paused: a.at.Sub(d.latest.at)})
 	}
+
+	shown := splice.PresentationTime(a.Message)
+	shift := shown - at
+	if a.Type == splice.Video && !e.hevc {
+		shift -= e.delay(at)
+	}
+
 	switch {
 	case (isNewRun || d.isStarting) && !canStart:
 		return "a run starts without a key frame"
 	case canStart, e.stamp != nil && a.Type == splice.Video:
-		d.shift = a.Timestamp - at
-	case a.Timestamp-at != d.shift:
+		d.shift = shift
+	case shift != d.shift:
 		return "picture and sound are apart"
 	}
 	if a.Type == splice.Audio {
@@ -151,7 +158,6 @@ func (d *decoder) decodeFrame(a arrival, e *encoder, at uint32) (problem string)
 		return ""
 	}
 	followsKey := e.openGOP && at-lastAt == 3*pictureTime && lastAt%e.gopMS() == 0
-	shown := splice.PresentationTime(a.Message)
 	if isNewRun || d.isStarting {
 		d.firstShown = shown
 	}

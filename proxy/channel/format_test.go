@@ -1,7 +1,7 @@
 package channel_test
 
 import (
-	"cmp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -151,28 +151,46 @@ func TestEqualVideoHeaders(t *testing.T) {
 	})
 }
 
-// mpegts.js stops for good at a wider gap.
-func TestPictureWithANewHeaderFollowsWithoutAGap(t *testing.T) {
+// mpegts.js loses up to two pictures before a new header. Chromium bridges twice the widest step of decoding times.
+func TestBrowserBridgesTheHoleAtANewHeader(t *testing.T) {
 	for _, sound := range []string{"", mono44} {
-		for _, phase := range []time.Duration{10 * ms, 30 * ms} { // the last frame is a picture, or sound
-			inStudio(t, []*encoder{{name: "main"}, {name: "backup", sound: sound}}, func(s *studio) {
-				s.send("main", "backup")
-				c := s.start(s.spec("main", "backup"))
-				time.Sleep(3*second + phase)
+		for _, bFrames := range []bool{false, true} {
+			for phase := 10 * ms; phase < 3*pictureTime*ms; phase += soundTime * ms { // each kind of frame is the last once
+				inStudio(t, []*encoder{{name: "main", bFrames: bFrames}, {name: "backup", bFrames: bFrames, sound: sound}}, func(s *studio) {
+					s.send("main", "backup")
+					c := s.start(s.spec("main", "backup"))
+					time.Sleep(3*second + phase)
 
-				s.freeze("main")
-				time.Sleep(4 * second)
-				s.expectInput(c, 1, channel.OnAir, "")
-				s.do(func() {
-					var last uint32
-					for _, a := range s.servers[""].got {
-						if _, _, isFrame := a.label(); isFrame && a.Type == splice.Video {
-							s.atMost("step", time.Duration(a.Timestamp-cmp.Or(last, a.Timestamp))*ms, pictureTime*ms)
-							last = a.Timestamp
-						}
-					}
+					s.freeze("main")
+					time.Sleep(4 * second)
+					s.expectInput(c, 1, channel.OnAir, "")
+					s.do(s.expectBridgedHole)
 				})
-			})
+			}
 		}
+	}
+}
+
+func (s *studio) expectBridgedHole() {
+	decoded := make(map[string][]uint32)
+	shown := make(map[string][]uint32)
+	for _, a := range s.servers[""].got {
+		if name, _, isFrame := a.label(); isFrame && a.Type == splice.Video {
+			decoded[name] = append(decoded[name], a.Timestamp)
+			shown[name] = append(shown[name], splice.PresentationTime(a.Message))
+		}
+	}
+
+	key := shown["backup"][0]
+	before := key - slices.Max(shown["main"])
+	after := slices.Min(shown["backup"][1:]) - key
+	if before != pictureTime || after != pictureTime {
+		s.t.Errorf("the key frame is shown %d ms after a picture, and for %d ms", before, after)
+	}
+
+	hole := key - slices.Max(shown["main"][:len(shown["main"])-2])
+	step := decoded["backup"][1] - decoded["backup"][0]
+	if hole > 2*step {
+		s.t.Errorf("a step of %d ms bridges no hole of %d ms", step, hole)
 	}
 }

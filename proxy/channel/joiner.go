@@ -20,6 +20,7 @@ type joiner struct {
 
 	videoHeader    splice.Message // the last one
 	hasSoundHeader bool
+	earlyKey       earlyKey
 
 	// Of the feed on air.
 	entryShown uint32 // presentation time of its first picture
@@ -136,6 +137,10 @@ func (j *joiner) pass(m splice.Message) {
 	if !isMetadata(m) { // that stays at 0
 		m.Timestamp += j.shift
 	}
+	if m.Type == splice.Video && j.format.Further == "" {
+		m = j.earlyKey.retime(m)
+	}
+
 	j.write(m)
 }
 
