@@ -65,6 +65,9 @@ func (p *performance) trigger(e event) {
 		p.triggerOutage(e)
 	case encoderReturns:
 		p.encoder.leaving.Store(true)
+		for _, rung := range p.rungs {
+			rung.leaving.Store(true)
+		}
 		p.encoderIsCut(encoderRow)
 	case stopPeer, killPeer, hotRestart:
 		p.triggerAtPeer(e.action, p.stage.peers[e.peer])
@@ -191,9 +194,12 @@ func (p *performance) currentOrigin() string {
 			Placements []peertest.PlacementState `json:"placements"`
 		} `json:"data"`
 	}
+	isOfLadder := func(at peertest.PlacementState) bool { return p.ladder && at.App+"/"+at.Name != stream }
 	p.await("the stream has an origin", func() bool {
 		return slices.ContainsFunc(p.proxies, func(proxy server) bool {
-			return p.stage.peers[proxy.name].ask(p.t.Context(), "/api/v1/placements", &reply) && len(reply.Data.Placements) > 0
+			hasAnswered := p.stage.peers[proxy.name].ask(p.t.Context(), "/api/v1/placements", &reply)
+			reply.Data.Placements = slices.DeleteFunc(reply.Data.Placements, isOfLadder)
+			return hasAnswered && len(reply.Data.Placements) > 0
 		})
 	})
 	return reply.Data.Placements[0].Origin

@@ -30,6 +30,7 @@ type playlist struct {
 	master, ended bool
 	sequence      int // of the first entry
 	entries       []playlistEntry
+	alternatives  []*url.URL // of EXT-X-MEDIA
 }
 
 type playlistEntry struct {
@@ -183,6 +184,11 @@ func loadPlaylist(ctx context.Context, address *url.URL) (list playlist, err err
 		switch {
 		case tag == "#EXT-X-STREAM-INF":
 			list.master = true
+		case tag == "#EXT-X-MEDIA":
+			_, link, _ := strings.Cut(value, `URI="`)
+			link, _, _ = strings.Cut(link, `"`)
+			entry.url, err = address.Parse(link)
+			list.alternatives = append(list.alternatives, entry.url)
 		case tag == "#EXT-X-ENDLIST":
 			list.ended = true
 		case tag == "#EXT-X-DISCONTINUITY":

@@ -94,7 +94,8 @@ func (s *show) startOriginAt(t *testing.T, at host, id string) *realorigin.Origi
 		config = nginxConfig
 	}
 
-	origin := realorigin.StartAt(t, at, s.origin, strings.Replace(config, "{log}", logOf(t, id), 1))
+	origin := realorigin.StartAt(t, at, s.origin, strings.Replace(s.withExtras(t, config), "{log}", logOf(t, id), 1))
+	makeFolderOf(t, filepath.Join(origin.Dir, stream)) // nginx makes none for its recordings
 	t.Cleanup(func() {
 		if origin.HasDied() {
 			t.Errorf("%s has died, although no event has killed it", id)
@@ -189,7 +190,7 @@ func (s *show) served() []protocol {
 		add(srt, s.encoder == srt)
 		add(webRTC, s.fitsWebRTC())
 	case realorigin.MediaMTX:
-		add(hls, !s.kind().HEVC && !s.kind().Opus)
+		add(hls, !s.kind().HEVC && !s.kind().Opus && !s.languages)
 		add(srt, true)
 		add(webRTC, s.fitsWebRTC() && s.kind().HasPicture()) // it does not transcode AAC
 	case realorigin.Nginx:

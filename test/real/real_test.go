@@ -99,6 +99,13 @@ func run(t *testing.T, s show, flags string) (*performance, map[string]bool) {
 	summarize(t, s.origin, flags)
 	p := perform(t, &s)
 	p.watchAll()
+	if s.longWindow {
+		p.judgeWindow()
+	}
+	if s.records {
+		p.judgeRecordings()
+	}
+
 	for _, text := range p.wrongVerdicts() {
 		p.note("WRONG VERDICT: %s", text)
 		t.Fail()

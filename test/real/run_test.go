@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"srsx/test/kit/clips"
+	"srsx/test/kit/judge"
 	"srsx/test/kit/realorigin"
 )
 
@@ -41,6 +42,8 @@ type performance struct {
 	t         *testing.T
 	promises  promises
 	encoder   *encoder
+	rungs     []*encoder       // of the further streams of a ladder
+	window    *judge.Recording // see rewind
 	viewers   []*viewer
 	control   *encoder // publishes to the origin alone
 	controls  map[protocol]*viewer
@@ -59,9 +62,17 @@ func (p *performance) note(format string, args ...any) {
 
 // perform runs a show to its end.
 func perform(t *testing.T, s *show) *performance {
-	clip := clips.Make(t, s.kind(), clipLength)
+	length := clipLength
+	if s.ladder || s.languages {
+		length = broadcastLength
+	}
+
+	clip := clips.Make(t, s.kind(), length)
 	p := &performance{show: s, stage: s.setUp(t), t: t, promises: readPromises(t), spent: make(map[string]bool)}
 	p.cast(clip)
+	if s.ladder {
+		p.castLadder()
+	}
 	p.note("logs and recordings (kept with -artifacts): %s", t.ArtifactDir())
 	t.Cleanup(func() { t.Logf("%s\n%s", s, strings.Join(p.notes, "\n")) })
 
@@ -88,6 +99,9 @@ func perform(t *testing.T, s *show) *performance {
 	time.Sleep(time.Second)
 	clients.Go(func() { p.encoder.run(atEncoder) })
 	clients.Go(func() { p.control.run(atEncoder) })
+	for _, rung := range p.rungs {
+		clients.Go(func() { rung.run(atEncoder) })
+	}
 	time.Sleep(2500 * time.Millisecond) // so that the others join in the middle of a GOP
 	for _, v := range late {
 		clients.Go(func() { v.run(atViewers) })
@@ -106,12 +120,7 @@ func perform(t *testing.T, s *show) *performance {
 		s.guests.join(p)
 	}
 
-	p.began = time.Now()
-	for _, e := range s.events {
-		p.pass(e.after)
-		p.trigger(e)
-	}
-	p.pass(p.longestPause() + 2*time.Second) // a viewer that never returns must exceed its limit
+	p.runEvents()
 	if s.lines != nil && s.has(drain, move) {
 		p.pass(s.gop() + analysisTime + startTrips*s.lines[originsLine].roundTrip) // until the move has ended
 	}
@@ -128,8 +137,33 @@ func perform(t *testing.T, s *show) *performance {
 	if s.guests != nil {
 		s.guests.check(p)
 	}
+	if s.longWindow {
+		p.window = p.rewind()
+	}
 
 	return p
+}
+
+// runEvents returns when a viewer that has not come back has exceeded its limit.
+func (p *performance) runEvents() {
+	var players *choosers
+	if p.ladder || p.languages {
+		players = p.startChoosers()
+	}
+
+	p.began = time.Now()
+	last := p.began
+	for _, e := range p.events {
+		p.pass(e.after)
+		p.trigger(e)
+		last = time.Now()
+
+		if players != nil {
+			players.chooseAfter(e)
+		}
+	}
+
+	p.pass(p.longestPause() + 2*time.Second - time.Since(last))
 }
 
 // holdStreamAlone plays from the origin alone while its encoder connects. Without a player, SRS before 7.0.127

@@ -72,6 +72,8 @@ const testPassphrase = "only-for-this-test"
 
 // show is all that decides a run.
 type show struct {
+	extras
+
 	origin     realorigin.Program
 	httpTS     bool // a vhost of SRS serves either HTTP-TS, or HTTP-FLV and HLS
 	shortBatch bool // SRS keeps the shipped mw_latency; otherwise it has its default, the harder case
@@ -162,6 +164,11 @@ func (s *show) kind() clips.Kind {
 	kind.Opus = s.encoder == webRTC
 	kind.Bitrate = s.mbit * 1e6
 	kind.GOP = cmp.Or(s.keyInterval, kind.GOP)
+	kind.Cues = kind.Cues || s.cues
+	kind.KLV = s.dataTrack
+	if s.languages {
+		kind.Languages = len(s.events)
+	}
 	return kind
 }
 
@@ -232,6 +239,7 @@ func (s *show) String() string {
 		parts = append(parts, "-whip-terminate")
 	}
 	parts = append(parts, fmt.Sprintf("%s by %s", s.clip, s.encoder))
+	parts = append(parts, s.names()...)
 	if s.passphrase != "" {
 		parts = append(parts, "a passphrase")
 	}

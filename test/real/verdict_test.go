@@ -27,6 +27,8 @@ const (
 	repeated measure = "seconds repeated"
 	rewinds  measure = "timestamps that go back"
 	lostCues measure = "cue points lost"
+	lostKLV  measure = "units of KLV lost or repeated"
+	jumps    measure = "timestamps of pictures that jump"
 	drift    measure = "seconds of drift"
 	pause    measure = "seconds of pause"
 	behind   measure = "seconds fallen behind"
@@ -56,15 +58,16 @@ func (f fault) String() string {
 	return fmt.Sprintf("%s: %.3g %s; at most %.3g promised", f.viewer, f.got, f.measure, f.limit)
 }
 
-// judges maps each kind of clip to its judge, because decoding a clip is costly.
+// judges maps each kind and length of clip to its judge, because decoding a clip is costly.
 var judges sync.Map
 
 func (p *performance) judge() *judge.Judge { return judgeOf(p.t, p.encoder.clip) }
 
 func judgeOf(t *testing.T, clip *clips.Clip) *judge.Judge {
-	known, found := judges.Load(clip.Kind)
+	key := [2]any{clip.Kind, len(clip.Frames)}
+	known, found := judges.Load(key)
 	if !found {
-		known, _ = judges.LoadOrStore(clip.Kind, judge.New(t, clip))
+		known, _ = judges.LoadOrStore(key, judge.New(t, clip))
 	}
 	return known.(*judge.Judge) //nolint:errcheck // stored above
 }
@@ -166,6 +169,10 @@ func (p *performance) limits(v *viewer) experience {
 		lost: promised.loss.Seconds(), pause: promised.pause.Seconds(), behind: promised.pause.Seconds(),
 		lostCues: promised.loss.Seconds(), // there is one in each second
 	}
+	if v.protocol == srt && p.dataTrack {
+		e[lostKLV] = e[lostCues]
+		e[jumps] = float64(len(v.rows))
+	}
 	if !promised.reconnects {
 		e[cuts] = 0
 		e[still] = e[pause] // the players in Chromium do not reconnect
@@ -227,9 +234,7 @@ func (p *performance) watchAll() {
 func (p *performance) watch(v *viewer) {
 	for i, c := range v.connections {
 		name := fmt.Sprintf("%s-%d", strings.ReplaceAll(v.String(), " ", "-"), i+1)
-		if err := os.WriteFile(filepath.Join(p.t.ArtifactDir(), name), c.recording.Bytes(), 0o600); err != nil {
-			p.t.Error(err)
-		}
+		p.keep(name, c.recording.Bytes())
 
 		report := p.judge().Watch(p.t, c.recording)
 		v.reports = append(v.reports, report)
@@ -287,6 +292,11 @@ func (p *performance) experience(v *viewer, tracks []track) experience {
 		e[changes] += float64(len(v.connections[i].recording.Playlists.Changes()))
 		e[unserved] += float64(len(v.connections[i].recording.Playlists.Missing()))
 		e[lostCues] += float64(r.LostData)
+		e[lostKLV] += float64(r.LostKLV)
+		e[jumps] += float64(r.Picture.Jumps)
+		if v.protocol == srt && p.is(realorigin.SRS) { // MediaMTX drops SCTE-35
+			e[lostCues] += float64(r.LostSCTE35)
+		}
 		e[drift] = max(e[drift], r.Drift.Seconds())
 		if v.connections[i].cut != nil && r.Picture.Played+r.Sound.Played > 0 {
 			e[cuts]++

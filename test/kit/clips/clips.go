@@ -26,6 +26,8 @@ const (
 	Picture Track = iota
 	Sound
 	Data
+	KLV
+	Language // the first further one; the others follow
 )
 
 // Frame is a picture, a frame of sound or a cue point.
@@ -54,6 +56,15 @@ func Make(tb testing.TB, kind Kind, length time.Duration) *Clip {
 	c.Frames = append(c.Frames, encode(tb, soundOptions(kind), length)...)
 	if kind.Cues {
 		c.Frames = append(c.Frames, cues(length)...)
+	}
+	if kind.KLV {
+		c.Frames = append(c.Frames, klvUnits(length)...)
+	}
+	for i := range kind.Languages {
+		for _, f := range encode(tb, toneOptions(LanguageHertz(i+1)), length) {
+			f.Track = Language + Track(i)
+			c.Frames = append(c.Frames, f)
+		}
 	}
 	slices.SortStableFunc(c.Frames, func(a, b Frame) int { return cmp.Compare(a.DTS, b.DTS) })
 	return c
@@ -106,5 +117,18 @@ func cues(length time.Duration) (frames []Frame) {
 		name := fmt.Appendf(nil, "cue-%04d", len(frames))
 		frames = append(frames, Frame{Track: Data, DTS: at, PTS: at, Units: [][]byte{name}})
 	}
+	return frames
+}
+
+// klvUnits returns local sets of MISB ST 0601 with only a mission's name, at the times of the cue points.
+func klvUnits(length time.Duration) []Frame {
+	const key = "\x06\x0e\x2b\x34\x02\x0b\x01\x01\x0e\x01\x03\x01\x01\x00\x00\x00"
+
+	frames := cues(length)
+	for i := range frames {
+		frames[i].Track = KLV
+		frames[i].Units = [][]byte{fmt.Appendf([]byte(key), "\x0a\x03\x08klv-%04d", i)}
+	}
+
 	return frames
 }

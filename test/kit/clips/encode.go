@@ -44,6 +44,10 @@ func soundOptions(k Kind) string {
 	return source + " -c:a aac -aac_coder fast"
 }
 
+func toneOptions(hertz int) string {
+	return fmt.Sprintf("-f lavfi -i sine=%d:r=%d -ac 2 -b:a 24k -c:a aac -aac_coder fast", hertz, sampleRate)
+}
+
 // encode returns the one track that ffmpeg makes with the options. Its timestamps start at 0.
 func encode(tb testing.TB, options string, length time.Duration) []Frame {
 	tb.Helper()

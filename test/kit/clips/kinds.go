@@ -1,6 +1,9 @@
 package clips
 
-import "time"
+import (
+	"fmt"
+	"time"
+)
 
 // Kind describes a clip. The zero value of each field gives the ordinary form: H.264 without
 // B-frames, a moving picture, and AAC noise in which no two frames are alike.
@@ -15,6 +18,10 @@ type Kind struct {
 	HEVC    bool
 	Opus    bool // instead of AAC, as WebRTC needs
 	Cues    bool // a cue point in each second
+
+	// Only MPEG-TS carries these.
+	KLV       bool // a unit without a timestamp in each second
+	Languages int  // further tracks of sound, each a tone of [LanguageHertz]
 
 	picture string // ffmpeg's source; empty: testsrc2
 	x264    string // more parameters for the encoder
@@ -56,6 +63,18 @@ func Backup() Kind {
 
 // Slate returns a kind that shares no frame and no resolution with [Plain] and [Backup].
 func Slate() Kind { return Kind{Name: "slate", GOP: 2 * time.Second, size: "128x72", noise: 2} }
+
+// Rung returns rendition n of a ladder, whose pictures are [RungWidth] wide.
+func (k Kind) Rung(n int) Kind {
+	k.size = fmt.Sprintf("%dx90", RungWidth(n))
+	return k
+}
+
+// RungWidth is in pixels. Rendition 0 is the ordinary picture.
+func RungWidth(n int) int { return 160 + 16*n }
+
+// LanguageHertz returns the pitch of a further language, from 1 on.
+func LanguageHertz(n int) int { return 500 * (n + 1) }
 
 // Named returns the member of [Kinds] with that name. It panics if there is none.
 func Named(name string) Kind {

@@ -3,6 +3,7 @@ package clips
 import (
 	"bytes"
 	"io"
+	"slices"
 	"testing"
 	"time"
 
@@ -19,11 +20,16 @@ const tsStart = time.Second
 func toTicks(d time.Duration) int64   { return int64((d*9 + 50_000) / 100_000) }
 func fromTicks(n int64) time.Duration { return time.Duration(n) * 100_000 / 9 }
 
-// TSWriter writes frames as MPEG-TS, which has no cue points.
+// TSWriter writes frames as MPEG-TS, and cue points as SCTE-35.
 type TSWriter struct {
 	kind           Kind
 	writer         mpegts.Writer
 	picture, sound *mpegts.Track
+	further        map[Track]*mpegts.Track
+
+	to      io.Writer
+	packets bytes.Buffer // of one frame
+	cues    byte         // so far
 }
 
 // NewTSWriter returns a writer for frames with the codecs of a kind.
@@ -31,7 +37,8 @@ func NewTSWriter(w io.Writer, kind Kind) (*TSWriter, error) {
 	aac := mpeg4audio.AudioSpecificConfig{Type: mpeg4audio.ObjectTypeAACLC, SampleRate: sampleRate, ChannelConfig: 2}
 	t := &TSWriter{
 		kind:    kind,
-		writer:  mpegts.Writer{W: w},
+		to:      w,
+		further: make(map[Track]*mpegts.Track),
 		picture: &mpegts.Track{Codec: &codecs.H264{}},
 		sound:   &mpegts.Track{Codec: &codecs.MPEG4Audio{Config: aac}},
 	}
@@ -45,16 +52,56 @@ func NewTSWriter(w io.Writer, kind Kind) (*TSWriter, error) {
 		t.writer.Tracks = append(t.writer.Tracks, t.picture)
 	}
 	t.writer.Tracks = append(t.writer.Tracks, t.sound)
+
+	for i := range Track(kind.Languages) {
+		t.addFurther(Language+i, &mpegts.Track{Codec: &codecs.MPEG4Audio{Config: aac}})
+	}
+	if kind.KLV {
+		t.addFurther(KLV, &mpegts.Track{Codec: &codecs.KLV{}})
+	}
+
+	t.writer.W = &t.packets
 	return t, t.writer.Initialize()
+}
+
+func (t *TSWriter) addFurther(name Track, track *mpegts.Track) {
+	t.further[name] = track
+	t.writer.Tracks = append(t.writer.Tracks, track)
 }
 
 // Write writes one frame. The program tables are repeated, as a live stream needs.
 func (t *TSWriter) Write(f Frame) error {
+	err := t.pack(f)
+	if err != nil {
+		return err
+	}
+
+	if t.kind.Cues {
+		announceCues(t.packets.Bytes())
+	}
+
+	for packet := range slices.Chunk(t.packets.Next(t.packets.Len()), packetSize) {
+		_, err = t.to.Write(packet)
+		if err != nil {
+			return err
+		}
+	}
+
+	return nil
+}
+
+func (t *TSWriter) pack(f Frame) error {
 	pts := toTicks(tsStart + f.PTS)
 	dts := toTicks(tsStart + f.DTS)
 	switch {
 	case f.Track == Data:
+		t.packets.Write(cuePacket(f.Units[0], pts, t.cues))
+		t.cues++
 		return nil
+	case f.Track == KLV:
+		return t.writer.WriteKLV(t.further[KLV], pts, f.Units[0])
+	case f.Track >= Language:
+		return t.writer.WriteMPEG4Audio(t.further[f.Track], pts, f.Units)
 	case f.Track == Sound && t.kind.Opus:
 		return t.writer.WriteOpus(t.sound, pts, f.Units)
 	case f.Track == Sound:

@@ -6,7 +6,6 @@
 package judge
 
 import (
-	"bytes"
 	"fmt"
 	"slices"
 	"strings"
@@ -38,6 +37,9 @@ type Report struct {
 	Picture, Sound Track
 	// LostData counts the cue points that are missing from an FLV recording.
 	LostData int
+	// LostSCTE35 counts the cues that other formats lack or have at the wrong time, and LostKLV the units that are not
+	// there exactly once. Few protocols carry these, so they are no flaw by themselves.
+	LostSCTE35, LostKLV int
 	// Drift is the largest offset between picture and sound that lasts for a second. It is 0 where
 	// frames are alike or transcoded, because the offset cannot be told there.
 	Drift time.Duration
@@ -52,6 +54,8 @@ type Track struct {
 	Rewinds     int           // timestamps that went back without an announced discontinuity
 	Back        time.Duration // the largest of those steps
 	Jumps       int           // timestamps that stand still or jump ahead, although no frame is missing
+
+	From, To time.Duration // in the clip: the start of the first good frame, and the end of the latest
 
 	// Pause is the longest time by the clock in which no new good frame arrived.
 	Pause       time.Duration
@@ -124,8 +128,8 @@ func (j *Judge) Watch(tb testing.TB, recording *Recording) Report {
 	pictures := watched(place(j.source.picture, got.picture))
 	report.Picture = measure(pictures, clips.PictureTime, r)
 	report.Drift = j.drift(pictures, sound)
-	if len(pictures) > 0 && bytes.HasPrefix(r.data, []byte("FLV")) {
-		report.LostData = j.lostCues(pictures, r.data)
+	if len(pictures) > 0 {
+		j.countLostData(&report, pictures, r.data)
 	}
 	return report
 }
@@ -171,9 +175,12 @@ func measure(frames []placed, frameTime time.Duration, r *Recording) Track {
 		}
 		if newest >= 0 {
 			t.Lost += time.Duration(max(0, f.index-newest-1-unplaced)) * frameTime
+		} else {
+			t.From = time.Duration(f.index) * frameTime
 		}
 		seen[f.index] = true
 		newest = max(newest, f.index)
+		t.To = time.Duration(newest+1) * frameTime
 		unplaced = 0
 	}
 	if t.Played > 0 && !r.stopped.IsZero() {
@@ -230,16 +237,4 @@ func (j *Judge) drift(pictures, sound []placed) time.Duration {
 		largest = max(largest, slices.Min(offsets[i-second:i]))
 	}
 	return largest
-}
-
-// lostCues leaves out the first pictures, since an origin may send its cached GOP without data messages.
-func (j *Judge) lostCues(pictures []placed, flv []byte) (lost int) {
-	from := time.Duration(pictures[0].index)*clips.PictureTime + j.clip.GOP
-	to := time.Duration(pictures[len(pictures)-1].index) * clips.PictureTime
-	for _, f := range j.clip.Frames {
-		if f.Track == clips.Data && from < f.DTS && f.DTS < to && !bytes.Contains(flv, f.Units[0]) {
-			lost++
-		}
-	}
-	return lost
 }

@@ -276,3 +276,24 @@ func TestWhatIsNotMediaPlaysNothing(t *testing.T) {
 		}
 	}
 }
+
+func TestDataMustKeepItsPlaceInMPEGTS(t *testing.T) {
+	t.Parallel()
+	clip := clips.Make(t, clips.Kind{Name: "data", GOP: 2 * s, BFrames: true, Cues: true, KLV: true, Languages: 1}, length)
+	j := judge.New(t, clip)
+
+	for name, c := range map[string]struct {
+		edit      edit
+		cues, klv int
+	}{
+		"all moves":  {shift(5 * s), 0, 0},
+		"a cue lags": {during(4*s, 5*s, shift(40*ms), clips.Data), 1, 0},
+		"lost":       {during(4*s, 6*s, drop, clips.Data, clips.KLV), 2, 2},
+		"twice":      {during(4*s, 5*s, twice, clips.KLV), 0, 1},
+	} {
+		r := j.Watch(t, recordingOf(edited(clip, c.edit).TS(t)))
+		if r.LostSCTE35 != c.cues || r.LostKLV != c.klv || !r.Flawless() || r.Picture.To != length {
+			t.Errorf("%s: %d cues and %d units of KLV are wrong until %v; %v", name, r.LostSCTE35, r.LostKLV, r.Picture.To, r)
+		}
+	}
+}

@@ -63,6 +63,12 @@ func parseListing(text string) listing {
 	return l
 }
 
+// NewestDiscontinuity returns the discontinuity sequence number of a playlist's last segment, which must exist.
+func NewestDiscontinuity(playlist string) int {
+	segments := parseListing(playlist).segments
+	return segments[len(segments)-1].discontinuity
+}
+
 func (l *listing) end() int { return l.first + len(l.segments) }
 
 func (l *listing) seconds() (sum float64) {

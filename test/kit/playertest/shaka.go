@@ -37,20 +37,26 @@ type sight struct {
 	Failure string  `json:"failure"`
 }
 
-// Shaka plays in Shaka Player, in a Chromium of its own.
-func Shaka(tb testing.TB, url string, options ...chromedp.ExecAllocatorOption) *Player {
+// ShakaScript returns the code of Shaka Player.
+func ShakaScript(tb testing.TB) string {
 	script, err := os.ReadFile(filepath.Join(peertest.Root(tb), ".tools", "js", "node_modules", "shaka-player", "dist", "shaka-player.compiled.js"))
 	if err != nil {
 		tb.Fatalf("read Shaka Player, which make deps installs: %v", err)
 	}
 
+	return string(script)
+}
+
+// Shaka plays in Shaka Player, in a Chromium of its own.
+func Shaka(tb testing.TB, url string, options ...chromedp.ExecAllocatorOption) *Player {
+	script := ShakaScript(tb)
 	site := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = fmt.Fprintf(w, shakaPage, script, url)
 	}))
 	tb.Cleanup(site.Close)
 
 	tab := Chromium(tb, options...)
-	err = chromedp.Do(tab, chromedp.Navigate(site.URL))
+	err := chromedp.Do(tab, chromedp.Navigate(site.URL))
 	if err != nil {
 		tb.Fatalf("open the page of Shaka Player: %v", err)
 	}
