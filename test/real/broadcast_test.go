@@ -130,8 +130,10 @@ func (s *show) withExtras(t *testing.T, config string) string {
 
 	switch s.origin.Kind {
 	case realorigin.SRS:
+		change(s.ladder, "./objs/nginx/html;", "{html};")
+		change(s.ladder, "hls {", "hls { hls_path {html};")
 		change(s.ladder && s.origin.IsAtLeast("5.0"), "hls {", "hls { hls_ctx off;") // else each rendition is a master playlist
-		change(s.longWindow, "hls_window   30;", "hls_window 3600;")
+		change(s.longWindow, "hls_window   30;", "hls_window 3600; hls_dispose 0;")
 		change(s.records, "hls {", "dvr { enabled on; dvr_path {dir}/[app]/[stream]-[timestamp].mp4; } hls {")
 	case realorigin.MediaMTX:
 		change(s.languages, "hlsVariant: mpegts", "hlsVariant: fmp4")

@@ -21,6 +21,9 @@ import (
 //go:embed testdata/players.html
 var playersPage string
 
+// browserPatience is how long a player may take to show what it must.
+const browserPatience = 45 * time.Second
+
 // browser is Chromium with hls.js and mpegts.js. Unlike the player page, it never reconnects.
 type browser struct {
 	t    *testing.T
@@ -67,12 +70,11 @@ func (b *browser) load() {
 // require waits until each player has played a second of a picture with its tone.
 func (b *browser) require(width, hertz int) {
 	b.t.Helper()
-	const patience = 45 * time.Second
 
 	for _, url := range b.urls {
 		var played float64
 		var last sight
-		for deadline := time.Now().Add(patience); played < 1; time.Sleep(250 * time.Millisecond) {
+		for deadline := time.Now().Add(browserPatience); played < 1; time.Sleep(250 * time.Millisecond) {
 			now, err := chromedp.Run(b.ctx, chromedp.Evaluate[sight](fmt.Sprintf("look(%q)", url)))
 			if err != nil || now.Error != "" || time.Now().After(deadline) {
 				b.t.Fatalf("the browser has %+v from %s (%v); want a width of %d and %d Hz", now, url, err, width, hertz)

@@ -31,7 +31,7 @@ func rungPath(n int) string {
 }
 
 // castLadder creates the encoders of the further renditions, and writes the master playlist.
-func (p *performance) castLadder() {
+func (p *performance) castLadder(length time.Duration) {
 	master := []string{"#EXTM3U"}
 	for n := range len(p.events) + 1 {
 		variant := fmt.Sprintf(`#EXT-X-STREAM-INF:BANDWIDTH=%d,RESOLUTION=%dx90,CODECS="avc1.64000b,mp4a.40.2"`, (n+1)*200_000, clips.RungWidth(n))
@@ -54,23 +54,25 @@ func (p *performance) castLadder() {
 			servers[i].path = rungPath(n)
 		}
 
-		clip := clips.Make(p.t, p.kind().Rung(n), broadcastLength)
+		clip := clips.Make(p.t, p.kind().Rung(n), length)
 		p.rungs = append(p.rungs, &encoder{client: client{servers: servers}, protocol: p.show.encoder, clip: clip})
 	}
 }
 
 // choosers are hls.js and Shaka Player beside the last viewer of a show. They load only the rendition that they play.
+// They need an idle machine, so with -busy the test only loads their playlists.
 type choosers struct {
 	*performance
 
-	page      *browser
+	page      *browser // nil with -busy
 	beside    *viewer
 	master    string
+	watched   []*url.URL // the playlists up to the rendition
 	rendition int
 	rows      int // of beside, at the last choice
 }
 
-func (p *performance) startChoosers() *choosers {
+func (p *performance) newChoosers() *choosers {
 	c := &choosers{performance: p, beside: p.viewers[len(p.viewers)-1]}
 	from := c.beside.servers[0]
 	if p.ladder {
@@ -78,18 +80,31 @@ func (p *performance) startChoosers() *choosers {
 	}
 
 	c.master = from.playlist()
-	c.page = newBrowser(p.t, from)
-	c.open()
+	if !*isBusy {
+		c.page = newBrowser(p.t, from)
+		c.page.load() // Chromium takes long to start
+	}
 
 	return c
 }
 
 // open starts both players at the first rendition.
 func (c *choosers) open() {
+	c.checkNumbers()
+	if c.page == nil {
+		return
+	}
+
 	c.page.load()
 	c.do(playertest.ShakaScript(c.t))
 	c.do(fmt.Sprintf("startChoosers(%q)", c.master))
-	c.awaitRendition(0, patience)
+	c.awaitRendition(0, browserPatience)
+}
+
+func (c *choosers) stop() {
+	if c.page != nil {
+		c.page.load()
+	}
 }
 
 func (c *choosers) do(script string) {
@@ -108,19 +123,20 @@ func (c *choosers) chooseAfter(e event) {
 	}
 
 	promised := c.promises.to(&viewer{protocol: hls, place: c.beside.place, rows: rows}, c.show)
-	c.pass(promised.pause + 2*c.gop())
+	for end := time.Now().Add(promised.pause + 2*c.gop()); time.Now().Before(end); c.pass(time.Second) {
+		for _, address := range c.watched {
+			_, _ = load(withSeat(c.t.Context(), nil, line{}), address) // it may fail during an event
+		}
+	}
 	if promised.reconnects {
 		c.open()
 	}
 
-	limit := promised.pause
-	if *isBusy {
-		limit = patience
-	}
-
 	c.rendition++
-	c.do(fmt.Sprintf("choose(%d, %t)", c.rendition, c.languages))
-	c.awaitRendition(c.rendition, limit)
+	if c.page != nil {
+		c.do(fmt.Sprintf("choose(%d, %t)", c.rendition, c.languages))
+		c.awaitRendition(c.rendition, promised.pause)
+	}
 	c.checkNumbers()
 }
 
@@ -139,7 +155,7 @@ func (c *choosers) awaitRendition(n int, limit time.Duration) {
 			s.see(now)
 
 			hasFailed := err != nil || now.Error != ""
-			if hasFailed || s.still > limit || time.Since(began) > patience {
+			if hasFailed || s.still > limit || time.Since(began) > browserPatience {
 				c.fail("%s does not play rendition %d: still for %.2f s, at %+v (%v)", name, n, s.still.Seconds(), now, err)
 				delete(screens, name)
 			} else if played[name] > 2*c.gop() {
@@ -163,22 +179,22 @@ func (c *choosers) isRendition(n int, s sight) bool {
 func (c *choosers) checkNumbers() {
 	master := c.playlistAt(c.master)
 
-	var watched []*url.URL
+	c.watched = nil
 	for _, e := range master.entries[:min(len(master.entries), c.rendition+1)] {
-		watched = append(watched, e.url)
+		c.watched = append(c.watched, e.url)
 	}
-	watched = append(watched, master.alternatives[:min(len(master.alternatives), c.rendition+1)]...)
+	c.watched = append(c.watched, master.alternatives[:min(len(master.alternatives), c.rendition+1)]...)
 
 	var numbers []int
 	var texts []string
-	for _, address := range watched {
+	for _, address := range c.watched {
 		text := c.playlistAt(address.String()).text
 		numbers = append(numbers, judge.NewestDiscontinuity(text))
 		texts = append(texts, text)
 	}
 	c.keep(fmt.Sprint("playlists-", c.rendition), []byte(strings.Join(texts, "\n")))
 
-	if len(numbers) < 2 || slices.Min(numbers) != slices.Max(numbers) {
+	if len(numbers) <= c.rendition || slices.Min(numbers) != slices.Max(numbers) {
 		c.fail("the renditions end with the discontinuity numbers %v", numbers)
 	}
 }

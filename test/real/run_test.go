@@ -63,7 +63,7 @@ func (p *performance) note(format string, args ...any) {
 // perform runs a show to its end.
 func perform(t *testing.T, s *show) *performance {
 	length := clipLength
-	if s.ladder || s.languages {
+	if (s.ladder || s.languages) && len(s.events) > 1 {
 		length = broadcastLength
 	}
 
@@ -71,10 +71,15 @@ func perform(t *testing.T, s *show) *performance {
 	p := &performance{show: s, stage: s.setUp(t), t: t, promises: readPromises(t), spent: make(map[string]bool)}
 	p.cast(clip)
 	if s.ladder {
-		p.castLadder()
+		p.castLadder(length)
 	}
 	p.note("logs and recordings (kept with -artifacts): %s", t.ArtifactDir())
 	t.Cleanup(func() { t.Logf("%s\n%s", s, strings.Join(p.notes, "\n")) })
+
+	var players *choosers
+	if s.ladder || s.languages {
+		players = p.newChoosers()
+	}
 
 	ctx, cancel := context.WithCancel(t.Context())
 	var clients sync.WaitGroup
@@ -120,7 +125,7 @@ func perform(t *testing.T, s *show) *performance {
 		s.guests.join(p)
 	}
 
-	p.runEvents()
+	p.runEvents(players)
 	if s.lines != nil && s.has(drain, move) {
 		p.pass(s.gop() + analysisTime + startTrips*s.lines[originsLine].roundTrip) // until the move has ended
 	}
@@ -144,11 +149,11 @@ func perform(t *testing.T, s *show) *performance {
 	return p
 }
 
-// runEvents returns when a viewer that has not come back has exceeded its limit.
-func (p *performance) runEvents() {
-	var players *choosers
-	if p.ladder || p.languages {
-		players = p.startChoosers()
+// runEvents returns when a viewer that has not come back has exceeded its limit. players may be nil.
+func (p *performance) runEvents(players *choosers) {
+	if players != nil {
+		players.open()
+		defer players.stop()
 	}
 
 	p.began = time.Now()
