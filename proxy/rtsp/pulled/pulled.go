@@ -2,6 +2,7 @@
 package pulled
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -24,7 +25,11 @@ import (
 // remedy is for a codec that this peer cannot convert.
 const remedy = "set the encoder to H.264 or H.265 with AAC, or play at a peer with -role proxy whose origins have rtsp: [PORT]"
 
-var errNoTrack = proxy.Refusal{Status: http.StatusUnsupportedMediaType, Reason: "this peer cannot send the stream's codecs by RTSP"}
+var (
+	errNoTrack = proxy.Refusal{Status: http.StatusUnsupportedMediaType, Reason: "this peer cannot send the stream's codecs by RTSP"}
+	// errNotPulled is no 401: the player would ask for a password, which a pull does not carry.
+	errNotPulled = proxy.Refusal{Status: http.StatusNotFound, Reason: "the stream is not published, or upstream refuses it by RTMP"}
+)
 
 // Source is the [rtsp.Source] of an edge. It is safe for concurrent use.
 type Source struct {
@@ -50,6 +55,9 @@ func (s *Source) Open(ctx context.Context, session proxy.Session, r edge.Request
 	if errors.Is(err, io.EOF) {
 		return nil, fmt.Errorf("%w: the stream has ended", lb.ErrNotFound)
 	}
+	if errors.Is(err, proxy.ErrRefused) && !s.CanRelay() {
+		return nil, fmt.Errorf("%w (for MediaMTX's passwords and other codecs, give upstream rtsp: [PORT]): %w", errNotPulled, err)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -60,8 +68,11 @@ func (s *Source) Open(ctx context.Context, session proxy.Session, r edge.Request
 		return nil, fmt.Errorf("%w (%s): %s", errNoTrack, leftOut, remedy)
 	}
 
+	stream := r.Stream.String()
 	if leftOut != "" {
-		s.warnings.Do(func() { s.log.Warn("RTSP players miss a track", "stream", r.Stream.String(), "codec", leftOut, "do", remedy) })
+		s.warnings.Do(func() { s.log.Warn("RTSP players miss a track", "stream", stream, "codec", leftOut, "do", remedy) })
+	} else if !bytes.Contains(viewer.Description(), []byte("m=video")) && s.CanRelay() { // MediaMTX leaves out M-JPEG and VP8
+		s.warnings.Do(func() { s.log.Info("RTSP players get only sound", "stream", stream, "do", "if there is a picture, "+remedy) })
 	}
 
 	return viewer, nil
