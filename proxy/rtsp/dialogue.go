@@ -43,8 +43,9 @@ type client struct {
 	feed      Feed
 	routes    []route // by channel
 
-	isStarted bool
-	isPaused  bool
+	isChallenged bool // see challenge.go
+	isStarted    bool
+	isPaused     bool
 }
 
 // run returns why the client's session has ended.
@@ -69,6 +70,10 @@ func (c *client) negotiate(ctx context.Context) error {
 
 	for n := 0; n < maxRequests && c.attempts <= maxAttempts; n++ {
 		m, err := c.in.Read(input)
+		if listen.IsTimeout(err) && c.isChallenged {
+			c.release(nil)
+			continue
+		}
 		if listen.IsTimeout(err) {
 			return errSlowTalk
 		}
@@ -167,6 +172,11 @@ func (c *client) inSession(header ...string) answer {
 
 // admit takes the client through the gate. It ends an earlier session of the connection.
 func (c *client) admit(ctx context.Context, m *rtspwire.Message) (err error) {
+	isRepeat := c.takeLogin(m)
+	if isRepeat {
+		return nil
+	}
+
 	c.release(nil)
 
 	c.attempts++
@@ -185,6 +195,10 @@ func (c *client) admit(ctx context.Context, m *rtspwire.Message) (err error) {
 	c.request.Publish = m.Method == "ANNOUNCE"
 	c.request.Shared = !c.request.Publish && c.config.Source != nil && c.unpulled != c.request.Stream
 	c.request.Movable = !c.request.Shared
+
+	if c.login == "" && c.request.KeyID == "" { // a password may follow, so a stranger must not pass for this encoder
+		c.request.Login = "RTSP from " + c.addr.Addr().String()
+	}
 
 	if c.request.Publish {
 		c.media, err = parseDescription(string(m.Body))
@@ -272,7 +286,9 @@ func (c *client) translateInfo(info string) (header []string) {
 }
 
 func (c *client) releaseOnError(a answer, err error) (answer, error) {
-	if err != nil {
+	if errors.Is(err, proxy.ErrLoginNeeded) && c.routes == nil {
+		c.startChallenge()
+	} else if err != nil {
 		err = cmp.Or(context.Cause(c.session.Context()), err)
 		c.release(err)
 	}
@@ -284,6 +300,11 @@ func (c *client) releaseOnError(a answer, err error) (answer, error) {
 func (c *client) release(reason error) {
 	if c.session == nil {
 		return
+	}
+
+	if c.isChallenged {
+		reason = proxy.ErrLoginNeeded
+		c.endChallenge()
 	}
 
 	c.stopWatch()

@@ -50,6 +50,8 @@ var dialogues = map[string]string{
 	describe + setUp + "RTP/AVP/TCP\n\nRECORD * RTSP/1.0\n\n":   " 455 ",
 
 	play + describe: " 455 ",
+
+	strings.Replace(record, "/a", "/locked", 1):                         " 455 ",
 	record + "$\x00\x00\x0d\x9f\x00ssttttSSRCx" + "PLAY * RTSP/1.0\n\n": " 455 ",
 }
 
@@ -149,6 +151,46 @@ func TestPlayerWaitsOnlyForAChannelThatStarts(t *testing.T) {
 	}
 
 	s.player(t, "live/starting")
+}
+
+func TestChallengeKeepsOnlyTheSameRequestsSession(t *testing.T) {
+	const login = "Authorization: Basic YTpi\n"
+
+	announce, _, _ := strings.Cut(strings.Replace(record, "/a", "/locked", 1), "SETUP")
+	repeat := strings.Replace(announce, "\n", "\n"+login, 1)
+
+	for second, want := range map[string]int{
+		repeat: 1,
+		strings.Replace(repeat, "locked", "locked2", 1):    2,
+		strings.Replace(repeat, "ANNOUNCE", "DESCRIBE", 1): 2,
+	} {
+		s, _ := startPlainSite(t)
+
+		answers := s.talk(t, announce+second)
+		if n := len(s.Log.Lines("session ended")); n != want || !strings.Contains(answers, " 401 ") || !strings.Contains(answers, " 200 ") {
+			t.Errorf("%q makes %d sessions, and gets %q; want %d, with 401 and 200", second, n, answers, want)
+		}
+	}
+}
+
+func TestUnansweredChallengeEndsOnlyItsOwnSession(t *testing.T) {
+	t.Parallel()
+
+	s, _ := startPlainSite(t)
+
+	encoder := rtsptest.Dial(t, s.addr)
+	encoder.Login = "a:b"
+	require(t, encoder.Publish("live/locked"))
+	encoder.Send(1, "")
+
+	late := rtsptest.Dial(t, s.addr)
+	late.Ask("ANNOUNCE", "live/locked")
+	s.awaitLog(t, "session ended", "a password is needed")
+
+	late.Login = "a:b"
+	require(t, late.Play("live/locked"))
+	encoder.Send(2, "")
+	nextPacket(t, late, 0)
 }
 
 func TestEncoderIsLostWithoutTeardown(t *testing.T) {

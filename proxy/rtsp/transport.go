@@ -38,7 +38,7 @@ func closeRoutes(routes []route) {
 func (c *client) setUp(m *rtspwire.Message) (a answer, err error) {
 	const maxOffers = 8
 
-	if c.session == nil {
+	if c.routes == nil {
 		return a, errOrder
 	}
 

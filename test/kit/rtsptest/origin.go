@@ -13,7 +13,7 @@ import (
 	"srsx/proxy/transport/rtspwire"
 )
 
-// Origin has one stream, at every path. It keeps its players without an encoder.
+// Origin has one stream, at every path. It keeps its players without an encoder. A path with "locked" needs a password.
 type Origin struct {
 	Addr   string
 	Kill   func()
@@ -82,6 +82,9 @@ func (o *Origin) answer(conn net.Conn, m rtspwire.Message) {
 	lines := []string{"RTSP/1.0 200 OK", "Session: 1", `WWW-Authenticate: Basic realm="test"`}
 	if m.Method == "DESCRIBE" && o.Misses.Add(-1) >= 0 {
 		lines[0] = "RTSP/1.0 404 Not Found"
+	}
+	if strings.Contains(m.Target, "locked") && m.Header.Get("Authorization") == "" {
+		lines[0] = "RTSP/1.0 401 Unauthorized"
 	}
 
 	_, _ = conn.Write(rtspwire.AppendText(nil, lines, map[string]string{"DESCRIBE": SDP}[m.Method]))

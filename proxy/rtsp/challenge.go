@@ -1,0 +1,43 @@
+package rtsp
+
+import (
+	"net/http"
+	"time"
+
+	"srsx/proxy/transport/rtspwire"
+)
+
+// A client first asks without its password. If the origin wants one, the session waits for the repeated request. A
+// second session would ask the hooks again, and begin another show.
+
+// challengeTimeout is for a program that has the password. A person who must type it gets a new session.
+const challengeTimeout = 2 * time.Second
+
+func (c *client) startChallenge() {
+	c.isChallenged = true
+	_ = c.conn.SetReadDeadline(time.Now().Add(challengeTimeout)) // the read reports a closed connection
+}
+
+func (c *client) endChallenge() {
+	c.isChallenged = false
+	_ = c.conn.SetReadDeadline(c.acceptedAt.Add(setupTimeout)) // as above
+}
+
+// takeLogin reports whether a request adds only a password to the one that the gate has admitted.
+func (c *client) takeLogin(m *rtspwire.Message) bool {
+	if !c.isChallenged {
+		return false
+	}
+
+	id, err := identifyClient(c.config, m.Target, http.Header(m.Header))
+
+	isSame := id.address == c.address && c.request.Publish == (m.Method == "ANNOUNCE")
+	if err != nil || !isSame || id.login == "" {
+		return false
+	}
+
+	c.login = id.login
+	c.endChallenge()
+
+	return true
+}
