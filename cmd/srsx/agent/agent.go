@@ -267,7 +267,7 @@ func (a *agent) openRouter(tracer trace.Tracer) {
 		Log: a.log, Metrics: a.registry, PlaceTimeout: c.PlaceTimeout, Limits: limits, Admission: a.hooks, Hold: a.configs,
 		ProbeSRT: srt.Probe, CheckTimeout: a.process.CheckTimeout, Outcomes: a.outcomes, Shows: a.shows, Group: a.peers,
 		Tracer: tracer, Access: a.guard, ViewerID: a.viewerID(), PublishedElsewhere: a.publishedElsewhere,
-		PublisherGrace: c.PublisherGrace, CheckInterval: time.Second, PullsViaPeers: a.pullsViaPeers(), IsEdge: a.config.Role.IsEdge(),
+		PublisherGrace: c.PublisherGrace, CheckInterval: time.Second, PullsViaPeers: a.pullsViaPeers(), WaitsForUpstream: a.config.Role.IsEdge(),
 		Channels: a.channels, IsChannel: a.channels.IsChannel, Uplink: &a.uplink, Upstream: a.upstreamGate(), LinksTo: a.linksTo, Remote: a.remoteShows(),
 		EvictElsewhere: a.evictElsewhere, BeforeDial: a.kinds.BeforeDial, ConfirmAddress: a.static.Confirm,
 		DropOrphan: a.dropOrphan, ServesAlone: c.ServeAlone, PublishersAt: a.publishersAt(), IsLogSilent: a.isLogSilent,

@@ -73,7 +73,7 @@ func (s *Snapshot) playsMovingStream() bool {
 
 // mayBeCutOff reports whether the session is an edge's pull whose upstream has gone silent, for the checks too.
 func (m *Machine) mayBeCutOff(s *Snapshot) bool {
-	return s.IsEdge && s.Request.Kind == proxy.KindPull && s.Bytes > 0 && isSilence(m.Cause) && !s.From.FailedAt.IsZero()
+	return s.WaitsForUpstream && s.Request.Kind == proxy.KindPull && s.Bytes > 0 && isSilence(m.Cause) && !s.From.FailedAt.IsZero()
 }
 
 // cutOff keeps a pull where it is while no upstream answers. When the line is back, TCP delivers all that was

@@ -13,10 +13,10 @@ type Snapshot struct {
 	Canceled bool // the caller no longer waits for a result
 
 	// The settings.
-	PlaceTimeout time.Duration // how long a client waits for an origin
-	Grace        time.Duration // how long the stream stays published after its publisher was lost
-	IsEdge       bool
-	IsChannel    bool
+	PlaceTimeout     time.Duration // how long a client waits for an origin
+	Grace            time.Duration // how long the stream stays published after its publisher was lost
+	WaitsForUpstream bool
+	IsChannel        bool
 
 	// The session.
 	ID       uint64

@@ -30,7 +30,7 @@ func invariants() map[recovery.Step]invariant {
 
 	return map[recovery.Step]invariant{
 		"checking the origin":   {in(recovery.Lost), by(recovery.Check), after("")},
-		"checking the line":     {in(recovery.CutOff), by(recovery.CheckLine), when(func(w *world) bool { return w.IsEdge })},
+		"checking the line":     {in(recovery.CutOff), by(recovery.CheckLine), when(func(w *world) bool { return w.WaitsForUpstream })},
 		"checking the upstream": {in(recovery.CutOff), by(recovery.Check), after("checking the line")},
 		"getting an origin":     {in(recovery.Searching), by(recovery.UseCopy, recovery.Acquire), when(func(w *world) bool { return !w.Canceled })},
 

@@ -123,7 +123,7 @@ func down(w *world) {
 }
 
 func silentPull(w *world) {
-	w.IsEdge = true
+	w.WaitsForUpstream = true
 	w.Request.Kind = "pull"
 	stalled(w)
 	failing(w)

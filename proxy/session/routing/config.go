@@ -70,8 +70,8 @@ type Config struct {
 	IsLogSilent func() bool
 	// ServesAlone means that the balancer may report [lb.ErrAlone].
 	ServesAlone bool
-	// IsEdge makes pulls wait while no upstream answers; see recovery.CutOff.
-	IsEdge bool
+	// WaitsForUpstream makes pulls wait while no upstream answers; see recovery.CutOff.
+	WaitsForUpstream bool
 	// PullsViaPeers means that this edge may have no route to the origins. It checks only those that
 	// it publishes to or has dialled.
 	PullsViaPeers bool

@@ -77,7 +77,7 @@ func withFleet(t *testing.T, copies int, test func(*testing.T, *fleet)) {
 		}
 		f.outcomes = outcome.NewLedger()
 		f.router = routing.New(f.balancer, routing.Config{
-			Dial: f.dial, CheckInterval: time.Second, PublisherGrace: grace, IsEdge: true, PlaceTimeout: placeTimeout,
+			Dial: f.dial, CheckInterval: time.Second, PublisherGrace: grace, WaitsForUpstream: true, PlaceTimeout: placeTimeout,
 			Admission: f, Outcomes: f.outcomes, Metrics: f.metrics, Log: slog.New(slog.NewTextHandler(&f.log, nil)),
 		})
 		go func() { _ = f.router.Run(t.Context()) }()

@@ -39,7 +39,7 @@ func (r *route) look(decide func(*recovery.Snapshot)) {
 	stream := r.Request.Stream
 	*s = recovery.Snapshot{
 		Now: time.Now(), PlaceTimeout: config.PlaceTimeout, Grace: config.graceOf(stream), IsChannel: config.isChannel(stream),
-		IsEdge: config.IsEdge, ID: r.ID, Request: &r.Request, Started: r.Started, Bytes: r.Bytes(), Memory: &r.memory,
+		WaitsForUpstream: config.WaitsForUpstream, ID: r.ID, Request: &r.Request, Started: r.Started, Bytes: r.Bytes(), Memory: &r.memory,
 		Copies: s.Copies[:0],
 	}
 	s.IsSilent = r.Request.Publish && s.Bytes > 0 && r.Silence(s.Now) >= sessions.MaxSilence
