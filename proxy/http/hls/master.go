@@ -3,6 +3,7 @@ package hls
 import (
 	"io"
 	"io/fs"
+	"net/url"
 
 	"srsx/lb"
 	"srsx/proxy/http/hls/link"
@@ -25,11 +26,11 @@ func (s *Server) noteStaticMaster(from *http1.Request, files fs.FS, name string)
 	defer file.Close()
 
 	text, _ := io.ReadAll(io.LimitReader(file, maxStaticMaster)) // the viewer's own read reports an error
-	master := s.streams.StreamOf(from)
-	if !m3u8.IsMaster(text) || master.IsZero() {
+	if !m3u8.IsMaster(text) {
 		return
 	}
 
+	master := lb.Stream{VHost: lb.DefaultVHost, App: ".static", Name: url.PathEscape(name)} // its path may have no app
 	for line := range m3u8.Lines(string(text)) {
 		uri, _ := line.Attribute("URI")
 		if line.IsURI() {
