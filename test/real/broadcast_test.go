@@ -132,7 +132,8 @@ func (s *show) withExtras(t *testing.T, config string) string {
 	case realorigin.SRS:
 		change(s.ladder, "./objs/nginx/html;", "{html};")
 		change(s.ladder, "hls {", "hls { hls_path {html};")
-		change(s.ladder && s.origin.IsAtLeast("5.0"), "hls {", "hls { hls_ctx off;") // else each rendition is a master playlist
+		change(s.ladder && s.origin.IsAtLeast("5.0"), "hls {", "hls { hls_ctx off;")                   // else each rendition is a master playlist
+		change(s.ladder && !slices.Contains(s.viewers(), webRTC), "rtmp_to_rtc on", "rtmp_to_rtc off") // it transcodes each rendition
 		change(s.longWindow, "hls_window   30;", "hls_window 3600; hls_dispose 0;")
 		change(s.records, "hls {", "dvr { enabled on; dvr_path {dir}/[app]/[stream]-[timestamp].mp4; } hls {")
 	case realorigin.MediaMTX:
