@@ -5,8 +5,6 @@ import (
 	"testing"
 
 	"srsx/lb"
-
-	"srsx/lb"
 )
 
 // withoutRTSP returns a request as 0.6.0 understands it.
