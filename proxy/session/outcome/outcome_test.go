@@ -21,7 +21,7 @@ func attempt(words string, err error) outcome.Attempt {
 	has := func(word string) bool { return strings.Contains(words, word) }
 	request := proxy.Request{
 		Stream: lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "cam"},
-		Kind:   strings.Fields(words)[0], Publish: has("encoder"), Shared: has("edge"),
+		Kind:   proxy.Kind(strings.Fields(words)[0]), Publish: has("encoder"), Shared: has("edge"),
 	}
 
 	return outcome.Attempt{Request: &request, Err: err, IsPublished: !has("unpublished"), HadMedia: has("playing"), Lasted: time.Minute}

@@ -122,7 +122,7 @@ func overWire[T any](tb testing.TB, sent T) (received T) {
 }
 
 func (p *peer) open(name, kind string) *sessions.Entry {
-	request := proxy.Request{Stream: named(name), Kind: kind, Publish: kind == "rtmp"}
+	request := proxy.Request{Stream: named(name), Kind: proxy.Kind(kind), Publish: kind == "rtmp"}
 	e := &sessions.Entry{ID: p.table.NewID(), Request: request, Started: time.Now(), Cancel: func(error) {}}
 	e.SetOrigin(lb.Origin{ID: "origin1"})
 	if err := p.table.Add(e); err != nil {
