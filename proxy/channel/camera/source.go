@@ -15,6 +15,7 @@ import (
 	"srsx/proxy/media/codec"
 	"srsx/proxy/media/splice"
 	"srsx/proxy/origin/kind"
+	"srsx/proxy/transport/rtspwire"
 )
 
 // Source is one connection to a camera. Only its caller's goroutine reads the camera's bytes, so the caller can
@@ -24,7 +25,7 @@ type Source struct {
 	end     context.CancelCauseFunc
 	session *session // nil until it has connected
 
-	prefersAAC bool
+	origins kind.Dialect
 
 	tracks []track
 	out    output
@@ -62,7 +63,7 @@ func open(ctx context.Context, dialer Dialer, address Address, origins kind.Dial
 	timeout := time.AfterFunc(answerTimeout, func() { end(errNoAnswer) })
 	defer timeout.Stop()
 
-	s := &Source{ctx: ctx, end: end, prefersAAC: origins.NoG711}
+	s := &Source{ctx: ctx, end: end, origins: origins}
 	isOpen := false
 	defer func() {
 		if !isOpen { // also after a panic
@@ -105,7 +106,7 @@ func (s *Source) connect(dialer Dialer, first Address, timeout *time.Timer) (err
 		}
 
 		s.session.close()
-		*s = Source{ctx: s.ctx, end: s.end, prefersAAC: s.prefersAAC}
+		*s = Source{ctx: s.ctx, end: s.end, origins: s.origins}
 		address, err = address.redirectTo(refused.location)
 		if err != nil {
 			return err
@@ -132,8 +133,11 @@ func (s *Source) negotiate() error {
 
 	d := parseDescription(answer, target)
 	s.session.base = d.base
-	if s.prefersAAC {
-		d.preferAAC()
+	if s.origins.NoG711 {
+		d.prefer("MPEG4-GENERIC")
+	}
+	if s.origins.NoH265 {
+		d.prefer("H264")
 	}
 
 	return s.setUpTracks(&d)
@@ -184,11 +188,11 @@ func (s *Source) newTrack(o *offer) (t track, unreadable Error) {
 		case o.isVideo && (name == "H265" || name == "HEVC"):
 			t.depacketizer = newVideo(&s.out, codec.H265, f)
 		case o.isVideo && name == "MP2T":
-			t.depacketizer = &transportStream{out: &s.out}
+			t.depacketizer = &transportStream{out: &s.out, prefersH264: s.origins.NoH265}
 		case o.isVideo:
 			unreadable = errVideo(f.displayName())
 		case name == "MPEG4-GENERIC":
-			t.depacketizer = newAAC(&s.out, parameters(f.fmtp))
+			t.depacketizer = newAAC(&s.out, rtspwire.Parameters(f.fmtp))
 			unreadable = errBadSound
 		case (name == "PCMA" || name == "PCMU") && cmp.Or(rate, g711Rate) == g711Rate && channels <= 1:
 			t.depacketizer = newG711(&s.out, name)
@@ -234,8 +238,8 @@ func (s *Source) setUp(t track, o *offer, target string) error {
 		return err
 	}
 
-	if channels, isNamed := parameters(answer.header.Get("Transport"))["interleaved"]; isNamed {
-		t.channel = number(channels)
+	if channels, isNamed := rtspwire.Parameters(answer.Header.Get("Transport"))["interleaved"]; isNamed {
+		t.channel = rtspwire.Number(channels)
 	}
 	s.tracks = append(s.tracks, t)
 
@@ -245,9 +249,9 @@ func (s *Source) setUp(t track, o *offer, target string) error {
 func (s *Source) awaitPicture() error {
 	err := s.session.play()
 	for err == nil && len(s.out.queue) == 0 {
-		var m message
+		var m rtspwire.Message
 		m, err = s.receive()
-		if err == nil && !m.isFrame() && s.session.last.method == "PLAY" {
+		if err == nil && !m.IsFrame() && s.session.last.method == "PLAY" {
 			err = refusalOf(m)
 		}
 	}
@@ -257,16 +261,16 @@ func (s *Source) awaitPicture() error {
 }
 
 // receive reads one message, and gives a frame to its track.
-func (s *Source) receive() (message, error) {
+func (s *Source) receive() (rtspwire.Message, error) {
 	m, err := s.session.receive()
-	if err != nil || !m.isFrame() {
+	if err != nil || !m.IsFrame() {
 		return m, err
 	}
 
 	s.out.now = time.Now()
 	for _, t := range s.tracks {
-		if m.channel == t.channel {
-			t.receive(m.body)
+		if m.Channel == t.channel {
+			t.receive(m.Body)
 		}
 	}
 

@@ -189,12 +189,15 @@ func (s *session) End(err error) {
 		s.Cancel(context.Canceled)
 		s.leaseMu.Lock() // a Dial in progress may still change the lease
 		lease, held := s.Lease()
+		if held {
+			s.completeMove(lease, err)
+		}
 		if held && s.deservesGrace(err) {
 			s.router.startGrace(lease, s.Credentials)
 		}
 		s.release()
 		s.leaseMu.Unlock()
-		if held {
+		if held && !errors.Is(err, proxy.ErrLoginNeeded) {
 			s.noteEnd(lease.Origin, err)
 		}
 		s.router.finish(s, used, err)
