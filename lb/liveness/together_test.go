@@ -24,7 +24,7 @@ func TestVerdictsWaitForAProbeAndItsPoll(t *testing.T) {
 
 		for _, id := range []string{"a", "b"} {
 			w.watch(id, "1", false)
-			w.tracker.Suspect(lb.OriginID(id), "no answer")
+			w.tracker.Suspect(lb.OriginID(id), context.DeadlineExceeded)
 		}
 
 		w.after(2*liveness.ProbeTimeout - 200*time.Millisecond)

@@ -96,7 +96,7 @@ func invariants() map[string]mutation {
 			during("refuses every encoder"), "keep returning",
 		},
 		"a heartbeat does not bring back an origin that answers nothing": {
-			"lb/replicated/probe.go", "if mayHang &&", "if false && mayHang &&",
+			"lb/replicated/probe.go", "reason.Has(lb.FaultNoAnswer)", "false",
 			during("only sends heartbeats"), "has brought it up",
 		},
 		"running sessions show a silent port": {

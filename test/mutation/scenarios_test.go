@@ -76,7 +76,7 @@ func outages() map[string]mutation {
 			scene("HeartbeatsDoNotBringUpTheLastOriginWhileItHangs"), "has brought it up",
 		},
 		"an origin that failed with others needs a probe": {
-			"lb/replicated/probe.go", "rootCause(reason) == liveness.FailsWithOthers", "false",
+			"lb/liveness/together.go", "lb.ErrFailsWithOthers", "lb.ErrNotFound",
 			scene("OriginThatFailedWithOthersNeedsAProbe"), "has brought it up",
 		},
 		"a move ends while its encoder keeps reconnecting": {
