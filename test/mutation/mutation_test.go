@@ -96,11 +96,7 @@ func invariants() map[string]mutation {
 			during("refuses every encoder"), "keep returning",
 		},
 		"a heartbeat does not bring back an origin that answers nothing": {
-<<<<<<< HEAD
 			"lb/replicated/probe.go", "if reason.Has(lb.FaultNoAnswer) &&", "if false &&",
-=======
-			"lb/replicated/probe.go", "reason.Has(lb.FaultNoAnswer)", "false",
->>>>>>> sim
 			during("only sends heartbeats"), "has brought it up",
 		},
 		"running sessions show a silent port": {
