@@ -197,7 +197,7 @@ func (t *Tracker) placeOf(p *playlist, r Request, v *view, s segment) place {
 
 // Keeper returns the origin that has written a former run of a stream under a fingerprint, of which only the start
 // counts. It may have restarted since. isIntact is false once the stream has returned there, unless it writes other names.
-func (t *Tracker) Keeper(stream lb.Stream, writer fingerprint.Full) (server lb.OriginID, isIntact bool) {
+func (t *Tracker) Keeper(stream lb.Stream, copies []lb.Copy, writer fingerprint.Full) (server lb.OriginID, isIntact bool) {
 	if writer == (fingerprint.Full{}) {
 		return "", false
 	}
@@ -218,7 +218,8 @@ func (t *Tracker) Keeper(stream lb.Stream, writer fingerprint.Full) (server lb.O
 	}
 
 	server = latest.Former[index].Server
-	hasReturned := slices.ContainsFunc(moves, func(m move) bool { return m.To == server && m.At.After(latest.Began) })
+	hasReturned := slices.ContainsFunc(moves, func(m move) bool { return m.To == server && m.At.After(latest.Began) }) ||
+		slices.ContainsFunc(copies, func(c lb.Copy) bool { return c.Origin == server })
 
 	return server, latest.Former[index].IsDated || (latest.isIntact(index) && !hasReturned)
 }

@@ -276,7 +276,7 @@ func TestWindowOutlivesADrain(t *testing.T) {
 			p.request.Audience = "another"
 			p.requireStart(b, playlist("b", 0, 3), "0 | a0 a1")
 
-			if server, isIntact := p.Keeper(named("cam"), a); server != "a" || !isIntact {
+			if server, isIntact := p.Keeper(named("cam"), nil, a); server != "a" || !isIntact {
 				f.t.Errorf("Keeper = %q, %t; want the restarted origin", server, isIntact)
 			}
 		},
@@ -307,6 +307,10 @@ func TestWindowOutlivesADrain(t *testing.T) {
 			p.get(a, playlist(dated, 0, 100))
 			p.Leave(p.request, a).End()
 			p.get(b, playlist("b", 0, 2))
+			if _, isIntact := p.Keeper(named("cam"), []lb.Copy{{Origin: "a"}}, a); !isIntact {
+				f.t.Error("the files are given up when the move back begins")
+			}
+
 			p.Leave(p.request, b).End()
 			p.requireStart(fingerprint.Full{'a', 2}, playlist("x", 0, 1), "0 | "+dated)
 		},
@@ -331,7 +335,7 @@ func TestWindowOutlivesADrain(t *testing.T) {
 			p := drained(f)
 			p.require(fingerprint.Full{'a', 2}, playlist("a", 0, 1), "100 | b0 b1 | a0")
 
-			if _, isIntact := p.Keeper(named("cam"), a); isIntact {
+			if _, isIntact := p.Keeper(named("cam"), nil, a); isIntact {
 				f.t.Error("an old link leads to the new media")
 			}
 		},

@@ -3,7 +3,6 @@ package fetch
 import (
 	"context"
 	"net/http"
-	"slices"
 	"time"
 
 	"srsx/lb"
@@ -41,14 +40,11 @@ func (f *Fetcher) keeperOf(stream lb.Stream, writer fingerprint.Full) (origin lb
 		return same, false
 	}
 
-	server, isIntact := f.Playlists.Keeper(stream, writer)
-	if server == "" {
-		return origin, false
-	}
-
 	placement, _, _ := f.Streams.Finder.Lookup(stream)
-	if !isIntact || slices.ContainsFunc(placement.Copies, func(c lb.Copy) bool { return c.Origin == server }) {
-		return origin, true
+
+	server, isIntact := f.Playlists.Keeper(stream, placement.Copies, writer)
+	if !isIntact {
+		return origin, server != ""
 	}
 
 	restarted, isKnown := f.Streams.Finder.Origin(server)

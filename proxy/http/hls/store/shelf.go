@@ -113,7 +113,8 @@ func (s *Store) watch(key shelfKey, l *Listing, end uint32) *shelf {
 // startRun leaves a shelf's files to expire. An origin that starts again writes other media under their names.
 func (s *Store) startRun(sh *shelf, next *Listing) {
 	for _, f := range s.files {
-		if f.shelf == sh && f.key.Origin == route.FingerprintOf(next.Origin) {
+		isOfHandoff := f.shelf == nil && f.reader != nil && f.reader.Tracked.Playlist == sh.key.playlist && f.reader.Run < next.Run
+		if (f.shelf == sh || isOfHandoff) && f.key.Origin == route.FingerprintOf(next.Origin) {
 			f.isOnlyHere.Store(true)
 		}
 	}
