@@ -103,6 +103,8 @@ func (r *Reader) mayStartFrame() bool {
 		return true
 	case r.started.Header != nil:
 		return false
+	case frameEnd(b) == frameHeaderSize: // it would be empty
+		return false
 	default:
 		return len(b) <= frameHeaderSize || (b[1] < 16 && b[frameHeaderSize]>>6 == 2)
 	}

@@ -53,6 +53,7 @@ func TestNoValueStartsALine(t *testing.T) {
 
 func FuzzReadsMayEndAnywhere(f *testing.F) {
 	f.Add(mixed)
+	f.Add("x$0\x00\x00x")
 	f.Fuzz(func(t *testing.T, text string) {
 		whole := readAll(strings.NewReader(text))
 		if split := readAll(iotest.OneByteReader(strings.NewReader(text))); !slices.Equal(whole, split) {
