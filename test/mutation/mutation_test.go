@@ -96,7 +96,11 @@ func invariants() map[string]mutation {
 			during("refuses every encoder"), "keep returning",
 		},
 		"a heartbeat does not bring back an origin that answers nothing": {
-			"lb/replicated/probe.go", "if mayHang &&", "if false && mayHang &&",
+<<<<<<< HEAD
+			"lb/replicated/probe.go", "if reason.Has(lb.FaultNoAnswer) &&", "if false &&",
+=======
+			"lb/replicated/probe.go", "reason.Has(lb.FaultNoAnswer)", "false",
+>>>>>>> sim
 			during("only sends heartbeats"), "has brought it up",
 		},
 		"running sessions show a silent port": {
