@@ -18,6 +18,21 @@ type batch struct {
 	sender    datagram.Sender
 }
 
+// sendDatagrams takes one channel after the other, because each change of sockets costs a system call.
+func (b *batch) sendDatagrams(routes []route) {
+	for i := range routes {
+		wanted := i ^ 1 // a track's sender report goes before its packets
+
+		for channel, packet := range b.datagrams.All {
+			if channel == wanted {
+				b.sender.Queue(routes[channel].udp, packet, datagram.Path{})
+			}
+		}
+	}
+
+	b.sender.Flush()
+}
+
 var batches sync.Pool //nolint:gochecknoglobals // a pool
 
 // endpoint is a connection on an event loop. The exchange's lock guards it.
@@ -52,11 +67,7 @@ func (e *endpoint) queueFrame(channel int, packet []byte) {
 func (e *endpoint) flush(routes []route) {
 	if b := e.pending; b != nil {
 		e.socket.Write(b.stream)
-
-		for channel, packet := range b.datagrams.All {
-			b.sender.Queue(routes[channel].udp, packet, datagram.Path{})
-		}
-		b.sender.Flush()
+		b.sendDatagrams(routes)
 
 		b.stream = b.stream[:0]
 		b.datagrams = b.datagrams[:0]

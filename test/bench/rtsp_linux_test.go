@@ -7,11 +7,10 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/bluenviron/gortsplib/v5"
 	"github.com/bluenviron/gortsplib/v5/pkg/base"
-	"github.com/bluenviron/gortsplib/v5/pkg/description"
+	rtspsdp "github.com/bluenviron/gortsplib/v5/pkg/description"
 	"github.com/bluenviron/gortsplib/v5/pkg/format"
 	"github.com/pion/rtp"
 
@@ -119,7 +118,7 @@ func playRTSP(b *testing.B, addr string, transport gortsplib.Protocol, received 
 		return err
 	}
 
-	player.OnPacketRTPAny(func(_ *description.Media, _ format.Format, p *rtp.Packet) { received.Add(int64(len(p.Payload))) })
+	player.OnPacketRTPAny(func(_ *rtspsdp.Media, _ format.Format, p *rtp.Packet) { received.Add(int64(len(p.Payload))) })
 	_, err = player.Play(nil)
 
 	return err

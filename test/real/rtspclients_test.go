@@ -105,9 +105,11 @@ func (p *rtspPerformance) player(c rtspClient, url string, v *viewer) func(conte
 		v.servers = []server{p.startMediaMTX(fmt.Sprintf("source: %q, rtspTransport: %s", url, c.transport))}
 		return v.run
 	case rtspGStreamer:
-		line = "gst-launch-1.0 -q rtspsrc name=in latency=500 protocols=%s location=%s mpegtsmux name=out ! fdsink sync=false " +
-			"in. ! application/x-rtp,media=audio ! parsebin ! aacparse ! queue ! out. " +
-			fmt.Sprintf("in. ! rtp%sdepay ! video/x-%[1]s,stream-format=byte-stream ! %[1]sparse config-interval=-1 ! queue ! out.", p.gstreamerCodec())
+		const toMuxer = " ! queue max-size-time=0 max-size-buffers=0 ! out."
+
+		line = "gst-launch-1.0 -q rtspsrc name=in latency=500 protocols=%s location=%s matroskamux streamable=true name=out ! fdsink sync=false async=false" +
+			" in. ! application/x-rtp,media=audio ! parsebin ! aacparse" + toMuxer +
+			fmt.Sprintf(" in. ! rtp%sdepay ! %[1]sparse config-interval=-1 ! video/x-%[1]s,alignment=au", p.gstreamerCodec()) + toMuxer
 	}
 
 	recording := new(judge.Recording)
