@@ -161,7 +161,7 @@ judge: ## test the judge of media with damaged recordings
 # The table of origins judges no pauses, so more of its checks run at once.
 shows: ## a few fixed shows on the real origins of this machine
 	go test -C test/real -tags full -count=1 -timeout 20m -parallel 8 -run TableOfOrigins
-	go test -C test/real -tags full -count=1 -timeout 20m -parallel $(PARALLEL) -busy -skip 'TableOfOrigins|Seeds|DrawnLines|HardLines|HardChanges|KnownFailures|Verdict|ChannelEvents|StrictPlayers|ReplacedInTurn|WholeHosts|Marathon'
+	go test -C test/real -tags full -count=1 -timeout 20m -parallel $(PARALLEL) -busy -skip 'TableOfOrigins|Seeds|DrawnLines|HardLines|HardChanges|RTSPEvents|KnownFailures|Verdict|ChannelEvents|StrictPlayers|ReplacedInTurn|WholeHosts|Marathon'
 
 spellings: ## other spellings of guarded streams at real origins; SPELLINGS=n of each kind (40), SEED=n, SRSX=PATH or COMMIT
 	go test -C test/spelling -tags full -count=1 -timeout 3h -parallel 4 -spellings $(SPELLINGS) -seed $(SEED) -srsx '$(SRSX)'

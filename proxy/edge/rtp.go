@@ -46,6 +46,14 @@ func (v *RTPViewer) Description() []byte { return v.description }
 // LeftOut names the codecs of the tracks that the description lacks.
 func (v *RTPViewer) LeftOut() []string { return v.conversion.packetizer.LeftOut() }
 
+// HasBFrames is [packetizer.Packetizer.HasBFrames].
+func (v *RTPViewer) HasBFrames() bool {
+	v.watcher.stream.mu.Lock()
+	defer v.watcher.stream.mu.Unlock()
+
+	return v.conversion.packetizer.HasBFrames()
+}
+
 // Start moves the viewer to the latest key frame. By UDP it waits for the next one, unless little is cached.
 func (v *RTPViewer) Start(byUDP bool) {
 	w := v.watcher

@@ -28,7 +28,12 @@ func (c *client) openOrRelay(ctx context.Context, m *rtspwire.Message) (answer, 
 
 // openFeed joins a player to the pull of its stream.
 func (c *client) openFeed(ctx context.Context) (description, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, sourceTimeout, fmt.Errorf("%w: %w", errNoStream, lb.ErrNotFound))
+	timeout := sourceTimeout
+	if c.config.IsStarting != nil && c.config.IsStarting(c.request.Stream) {
+		timeout = answerTimeout
+	}
+
+	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("%w: %w", errNoStream, lb.ErrNotFound))
 	defer cancel()
 
 	feed, err := c.config.Source.Open(ctx, c.session, c.pull)
@@ -48,7 +53,7 @@ func (c *client) openFeed(ctx context.Context) (description, error) {
 func (x *exchange) playFeed() error {
 	byUDP := false
 	x.do(func() { byUDP = slices.ContainsFunc(x.routes, route.isUDP) })
-	x.feed.Start(byUDP)
+	x.feed.Start(byUDP, x.request.UserAgent.String())
 
 	for x.ctx.Err() == nil {
 		buffers, err := x.feed.Next(x.ctx)

@@ -24,7 +24,7 @@ type Feed interface {
 
 	// Start comes once before Next, and chooses the first key frame. By UDP, a large cached GOP would overflow the
 	// player's socket.
-	Start(byUDP bool)
+	Start(byUDP bool, userAgent string)
 
 	// Backlog returns the bytes of media that wait for Next. Any goroutine may call it.
 	Backlog() int

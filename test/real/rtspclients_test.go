@@ -57,15 +57,6 @@ func canForward(ctx context.Context, mediaMTX realorigin.Program) bool {
 	return major > 1 || minor >= 20
 }
 
-// gstreamerCodec returns the picture's part in the names of GStreamer's elements.
-func (p *rtspPerformance) gstreamerCodec() string {
-	if p.kind().HEVC {
-		return "h265"
-	}
-
-	return "h264"
-}
-
 // publisher returns a function that runs the encoder.
 func (p *rtspPerformance) publisher(c rtspClient) func(context.Context) {
 	if c.program == "" {
@@ -107,9 +98,15 @@ func (p *rtspPerformance) player(c rtspClient, url string, v *viewer) func(conte
 	case rtspGStreamer:
 		const toMuxer = " ! queue max-size-time=0 max-size-buffers=0 ! out."
 
+		codec, format := "h264", "avc3" // with parameter sets in the pictures
+		if p.kind().HEVC {
+			codec, format = "h265", "hev1"
+		}
+
+		// The muxer for MPEG-TS of GStreamer 1.22 at times loses a track, also without srsx.
 		line = "gst-launch-1.0 -q rtspsrc name=in latency=500 protocols=%s location=%s matroskamux streamable=true name=out ! fdsink sync=false async=false" +
 			" in. ! application/x-rtp,media=audio ! parsebin ! aacparse" + toMuxer +
-			fmt.Sprintf(" in. ! rtp%sdepay ! %[1]sparse config-interval=-1 ! video/x-%[1]s,alignment=au", p.gstreamerCodec()) + toMuxer
+			fmt.Sprintf(" in. ! rtp%sdepay ! %[1]sparse config-interval=-1 ! video/x-%[1]s,stream-format=%s", codec, format) + toMuxer
 	}
 
 	recording := new(judge.Recording)

@@ -24,6 +24,8 @@ type Packetizer struct {
 	tracks  []*track
 	leftOut []string
 
+	hasBFrames bool
+
 	zero     time.Time // the wall clock at timestamp 0; unset before the first frame
 	now      int64     // the last frame's timestamp in ms, which does not wrap
 	reported int64     // the same at the last sender reports
@@ -54,6 +56,9 @@ func New(samples []splice.Message) *Packetizer {
 
 // LeftOut names the codecs of the tracks that cannot be converted.
 func (p *Packetizer) LeftOut() []string { return p.leftOut }
+
+// HasBFrames reports whether any picture so far is shown later than it is decoded.
+func (p *Packetizer) HasBFrames() bool { return p.hasBFrames }
 
 // Description returns the SDP (RFC 8866) with the latest parameter sets, or nil if there is no track.
 func (p *Packetizer) Description() []byte {
@@ -96,6 +101,7 @@ func (p *Packetizer) Append(b []byte, m splice.Message, arrived time.Time) ([]by
 		return b, ErrChanged
 	}
 
+	p.hasBFrames = p.hasBFrames || part.Delay != 0
 	p.now += int64(int32(m.Timestamp - uint32(p.now)))
 	isFirst := p.zero.IsZero()
 	if isFirst {

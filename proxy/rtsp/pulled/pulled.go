@@ -75,7 +75,7 @@ func (s *Source) Open(ctx context.Context, session proxy.Session, r edge.Request
 		s.warnings.Do(func() { s.log.Info("RTSP players get only sound", "stream", stream, "do", "if there is a picture, "+remedy) })
 	}
 
-	return viewer, nil
+	return &feed{RTPViewer: viewer}, nil
 }
 
 func (s *Source) watch(ctx context.Context, permit *proxy.Permit, r edge.Request) (*edge.RTPViewer, error) {

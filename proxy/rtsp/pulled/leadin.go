@@ -1,0 +1,88 @@
+package pulled
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/pion/rtp"
+
+	"srsx/proxy/edge"
+	"srsx/proxy/transport/rtspwire"
+)
+
+// ffmpeg loses the timestamp of the first picture that it gets by RTP, and cannot guess it if the stream has B-frames.
+// If that picture is a key frame, "-c copy" to MPEG-TS fails. So ffmpeg first gets a lead-in: a copy of the second
+// picture. It drops that, as when it joins another server in the middle of a GOP.
+
+// secondPictureWait bounds the time for which the first picture is held back.
+const secondPictureWait = 250 * time.Millisecond
+
+// feed is the [rtsp.Feed] of a viewer.
+type feed struct {
+	*edge.RTPViewer
+
+	mayNeedLeadIn bool
+}
+
+func (f *feed) Start(byUDP bool, userAgent string) {
+	f.mayNeedLeadIn = strings.HasPrefix(userAgent, "Lavf") || strings.HasPrefix(userAgent, "FFmpeg")
+	f.RTPViewer.Start(byUDP)
+}
+
+func (f *feed) Next(ctx context.Context) ([][]byte, error) {
+	batch, err := f.RTPViewer.Next(ctx)
+	if err != nil || !f.mayNeedLeadIn {
+		return batch, err
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, secondPictureWait)
+	defer cancel()
+
+	held := slices.Concat(batch...)
+	lead, hasPicture := leadIn(held)
+	f.mayNeedLeadIn = !hasPicture
+
+	for hasPicture && lead == nil && ctx.Err() == nil && batch != nil {
+		batch, _ = f.RTPViewer.Next(ctx) // the next call returns an error of the stream again
+		held = append(held, slices.Concat(batch...)...)
+		lead, _ = leadIn(held)
+	}
+
+	if !f.HasBFrames() {
+		lead = nil
+	}
+
+	return [][]byte{lead, held}, nil
+}
+
+// leadIn returns the second picture of channel 0, numbered and dated to precede the first. It is nil without one.
+func leadIn(frames rtspwire.Frames) (lead []byte, hasPicture bool) {
+	const pictureTicks = 3600 // 40 ms
+
+	var pictures [2][]rtp.Packet
+	complete := 0
+
+	for channel, b := range frames.All {
+		var p rtp.Packet
+		if channel != 0 || complete == len(pictures) || p.Unmarshal(b) != nil {
+			continue
+		}
+
+		pictures[complete] = append(pictures[complete], p)
+		if p.Marker {
+			complete++
+		}
+	}
+
+	for i, p := range pictures[1] {
+		p.SequenceNumber = pictures[0][0].SequenceNumber - uint16(len(pictures[1])-i)
+		p.Timestamp = pictures[0][0].Timestamp - pictureTicks
+
+		b, _ := p.Marshal() // it has no padding
+		lead = rtspwire.AppendFrame(lead, 0, b)
+	}
+
+	return lead, pictures[0] != nil
+}
