@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"srsx/test/kit/clips"
+	"srsx/test/kit/judge"
 	"srsx/test/kit/peertest"
 	"srsx/test/kit/realorigin"
 )
@@ -176,15 +177,25 @@ func (p *rtspPerformance) perform(s rtspShow) {
 		}
 	}
 
+	var recordings []*judge.Recording // a MediaMTX has none before its end
 	places := []string{p.startingAt(viewersPeer)[0].name, edgePeer}
 	for _, at := range places {
 		for _, c := range s.players {
 			v := &viewer{protocol: rtmp, place: place(fmt.Sprintf("%s, %s", at, c)), kind: p.kind()} // RTSP has the promises of RTMP
 			p.viewers = append(p.viewers, v)
-			start(p.player(c, p.url(at), v))
+
+			run := p.player(c, p.url(at), v)
+			if v.connections != nil {
+				recordings = append(recordings, v.connections[0].recording)
+			}
+			start(run)
 		}
 	}
-	p.pass(3 * p.gop())
+
+	for _, r := range recordings {
+		p.await("each player has media", func() bool { return r.Size() > 0 })
+	}
+	p.pass(2 * p.gop())
 
 	p.began = time.Now()
 	if s.action == hotRestart {

@@ -73,7 +73,8 @@ func (p *rtspPerformance) publisher(c rtspClient) func(context.Context) {
 		p.t.Fatal(err)
 	}
 
-	line := "ffmpeg -nostdin -v error -re -i %s -c copy -rtsp_transport %s -f rtsp %s"
+	// MediaMTX aligns the tracks by their arrival, so ffmpeg must not collect its frames of sound.
+	line := "ffmpeg -nostdin -v error -re -i %s -c copy -muxdelay 0 -rtsp_transport %s -f rtsp %s"
 	if c.program == rtspGStreamer {
 		line = "gst-launch-1.0 -q filesrc location=%s ! flvdemux name=in rtspclientsink name=out protocols=%s location=%s " +
 			"in.video ! queue ! h264parse ! out. in.audio ! queue ! aacparse ! out."
