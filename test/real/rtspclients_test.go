@@ -57,15 +57,6 @@ func canForward(ctx context.Context, mediaMTX realorigin.Program) bool {
 	return major > 1 || minor >= 20
 }
 
-// gstreamerCodec returns the picture's part in the names of GStreamer's elements.
-func (p *rtspPerformance) gstreamerCodec() string {
-	if p.kind().HEVC {
-		return "h265"
-	}
-
-	return "h264"
-}
-
 // publisher returns a function that runs the encoder.
 func (p *rtspPerformance) publisher(c rtspClient) func(context.Context) {
 	if c.program == "" {
@@ -82,7 +73,8 @@ func (p *rtspPerformance) publisher(c rtspClient) func(context.Context) {
 		p.t.Fatal(err)
 	}
 
-	line := "ffmpeg -nostdin -v error -re -i %s -c copy -rtsp_transport %s -f rtsp %s"
+	// MediaMTX aligns the tracks by their arrival, so ffmpeg must not collect its frames of sound.
+	line := "ffmpeg -nostdin -v error -re -i %s -c copy -muxdelay 0 -rtsp_transport %s -f rtsp %s"
 	if c.program == rtspGStreamer {
 		line = "gst-launch-1.0 -q filesrc location=%s ! flvdemux name=in rtspclientsink name=out protocols=%s location=%s " +
 			"in.video ! queue ! h264parse ! out. in.audio ! queue ! aacparse ! out."
@@ -105,9 +97,17 @@ func (p *rtspPerformance) player(c rtspClient, url string, v *viewer) func(conte
 		v.servers = []server{p.startMediaMTX(fmt.Sprintf("source: %q, rtspTransport: %s", url, c.transport))}
 		return v.run
 	case rtspGStreamer:
-		line = "gst-launch-1.0 -q rtspsrc name=in latency=500 protocols=%s location=%s mpegtsmux name=out ! fdsink sync=false " +
-			"in. ! application/x-rtp,media=audio ! parsebin ! aacparse ! queue ! out. " +
-			fmt.Sprintf("in. ! rtp%sdepay ! video/x-%[1]s,stream-format=byte-stream ! %[1]sparse config-interval=-1 ! queue ! out.", p.gstreamerCodec())
+		const toMuxer = " ! queue max-size-time=0 max-size-buffers=0 ! out."
+
+		codec, format := "h264", "avc3" // with parameter sets in the pictures
+		if p.kind().HEVC {
+			codec, format = "h265", "hev1"
+		}
+
+		// The muxer for MPEG-TS of GStreamer 1.22 at times loses a track, also without srsx.
+		line = "gst-launch-1.0 -q rtspsrc name=in latency=500 protocols=%s location=%s matroskamux streamable=true name=out ! fdsink sync=false async=false" +
+			" in. ! application/x-rtp,media=audio ! parsebin ! aacparse" + toMuxer +
+			fmt.Sprintf(" in. ! rtp%sdepay ! %[1]sparse config-interval=-1 ! video/x-%[1]s,stream-format=%s", codec, format) + toMuxer
 	}
 
 	recording := new(judge.Recording)

@@ -77,7 +77,7 @@ func (s *Source) Open(ctx context.Context, session proxy.Session, r edge.Request
 		})
 	}
 
-	return viewer, nil
+	return &feed{RTPViewer: viewer}, nil
 }
 
 func (s *Source) watch(ctx context.Context, permit *proxy.Permit, r edge.Request) (*edge.RTPViewer, error) {
