@@ -72,7 +72,8 @@ func (c *conversion) convert(s *segment) (changed error) {
 	packets := make([]byte, 0, size)
 	for _, m := range s.messages {
 		var err error
-		if packets, err = c.packetizer.Append(packets, m, s.sealedAt); err != nil {
+		packets, err = c.packetizer.Append(packets, m, s.sealedAt)
+		if err != nil {
 			changed = proxy.ErrCodecChanged
 		}
 	}

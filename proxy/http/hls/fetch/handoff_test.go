@@ -29,7 +29,8 @@ import (
 type segmenter struct {
 	*origintest.Origin
 
-	start        int // the first picture
+	start        int          // the first picture
+	shift        atomic.Int64 // is added to start
 	segments     atomic.Int64
 	status       atomic.Int64 // of the playlist, in place of 200
 	playlists    atomic.Int64 // requests so far
@@ -73,7 +74,7 @@ func (s *segmenter) writeSegment(t *testing.T, w http.ResponseWriter, number int
 	var segment bytes.Buffer
 	ts, err := clips.NewTSWriter(&segment, clips.Plain())
 	for i := 0; i < 4 && err == nil; i++ {
-		n := s.start + 4*number + i
+		n := s.start + int(s.shift.Load()) + 4*number + i
 		at := time.Duration(n) * time.Second
 		unit := fmt.Appendf([]byte{5 - 4*byte(n%2)}, "%40s", fmt.Sprint("<", n, ">"))
 		err = ts.Write(clips.Frame{Track: clips.Picture, PTS: at, DTS: at, Units: [][]byte{unit}})
@@ -216,6 +217,25 @@ func TestHLSViewerOutlivesItsOrigin(t *testing.T) {
 			t.Error("a listed segment has the next origin's media")
 		}
 	})
+}
+
+func TestSegmentOfAHandoffOutlivesItsName(t *testing.T) {
+	t.Parallel()
+	m := startHLSMove(t, 0)
+	m.next.shift.Store(1) // it starts with a key frame, so the handoff cuts nothing there
+	m.move(t, m.next)
+	_, after := m.overlap(t)
+	first := pictures(t, m.Peer, after)
+
+	m.next.segments.Store(2)
+	m.Read(t, "/live/s.m3u8")
+	m.next.shift.Store(101) // the next encoder
+	m.next.segments.Store(1)
+	m.Read(t, "/live/s.m3u8")
+
+	if got := pictures(t, m.Peer, after); got != first {
+		t.Errorf("the link now has the pictures %s; want %s", got, first)
+	}
 }
 
 func TestHLSMoveGivesEachPictureOnce(t *testing.T) {
