@@ -72,10 +72,12 @@ func (s *Source) Open(ctx context.Context, session proxy.Session, r edge.Request
 	if leftOut != "" {
 		s.warnings.Do(func() { s.log.Warn("RTSP players miss a track", "stream", stream, "codec", leftOut, "do", remedy) })
 	} else if !bytes.Contains(viewer.Description(), []byte("m=video")) && s.CanRelay() { // MediaMTX leaves out M-JPEG and VP8
-		s.warnings.Do(func() { s.log.Info("RTSP players get only sound", "stream", stream, "do", "if there is a picture, "+remedy) })
+		s.warnings.Do(func() {
+			s.log.Info("RTSP players get only sound", "stream", stream, "do", "if there is a picture, "+remedy)
+		})
 	}
 
-	return viewer, nil
+	return &feed{RTPViewer: viewer}, nil
 }
 
 func (s *Source) watch(ctx context.Context, permit *proxy.Permit, r edge.Request) (*edge.RTPViewer, error) {
