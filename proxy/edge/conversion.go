@@ -2,6 +2,7 @@ package edge
 
 import (
 	"slices"
+	"time"
 
 	"srsx/proxy"
 	"srsx/proxy/media/flv"
@@ -52,6 +53,18 @@ func (s *stream) samples(tracks Tracks) (samples []Message) {
 	samples = append(samples, s.run.picture, s.run.sound)
 
 	return slices.DeleteFunc(samples, func(m Message) bool { return flv.TracksOf(m.Type)&tracks == 0 })
+}
+
+// resume tells the conversions that the timeline has joined the next frame to the last one.
+func (p *Publisher) resume() {
+	s := p.stream
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	for _, c := range s.conversions {
+		s.seal() // its frames are from before the pause
+		c.packetizer.Resume(time.Now())
+	}
 }
 
 // add converts a new segment. A panic ends only the viewers of this conversion.

@@ -40,6 +40,7 @@ type hubStream struct {
 
 	mu           sync.Mutex // guards what follows, and the state of fetches and legs
 	timeline     splice.Timeline
+	shift        uint32 // of the timeline, at the last message
 	silenceLimit time.Duration
 	lastMedia    time.Time // when the last new frame arrived
 	videoPID     int       // that the viewers of MPEG-TS know; 0: none yet
@@ -203,6 +204,10 @@ func (s *hubStream) publish(received Message) {
 	m, ok := s.timeline.Retime(received)
 	if !ok {
 		return
+	}
+	if shift := s.timeline.Shift(); shift != s.shift {
+		s.shift = shift
+		s.publisher.resume()
 	}
 	s.publisher.Write(m)
 	if s.timeline.Latest() != before {

@@ -6,10 +6,6 @@ import (
 	"slices"
 )
 
-// maxBurst is the most cached media that a new viewer gets by UDP, in bytes. More would overflow a socket
-// with the default buffer of Linux.
-const maxBurst = 64 << 10
-
 // RTPViewer reads a pulled stream as RTP. All viewers share the same packets. Only Backlog is safe for concurrent use.
 type RTPViewer struct {
 	watcher     *Watcher
@@ -54,15 +50,15 @@ func (v *RTPViewer) HasBFrames() bool {
 	return v.conversion.packetizer.HasBFrames()
 }
 
-// Start moves the viewer to the latest key frame. By UDP it waits for the next one, unless little is cached.
-func (v *RTPViewer) Start(byUDP bool) {
+// Start moves the viewer to the cached key frame, or makes it wait for the next one.
+func (v *RTPViewer) Start(fromCache bool) {
 	w := v.watcher
 	s := w.stream
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
 	w.pos = s.newCursor()
-	if byUDP && s.latest.end-w.pos.at.end > maxBurst {
+	if !fromCache {
 		w.pos.at = s.latest
 	}
 }

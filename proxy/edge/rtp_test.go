@@ -13,7 +13,6 @@ import (
 
 	"srsx/proxy"
 	"srsx/proxy/edge"
-	"srsx/proxy/media/codec"
 	"srsx/test/kit/mediatest"
 )
 
@@ -23,7 +22,6 @@ type rtpStream struct {
 	edge    *edge.Edge
 	feed    *feed
 	pattern *mediatest.Pattern
-	filler  int  // bytes in each picture
 	isMute  bool // it sends no frames of sound
 }
 
@@ -46,7 +44,6 @@ func withRTPStream(t *testing.T, test func(*rtpStream)) {
 func (s *rtpStream) send(pictures int) {
 	for range pictures {
 		picture := edge.Message(s.pattern.Next())
-		picture.Data = codec.AppendUnit(picture.Data, bytes.Repeat([]byte{12}, s.filler))
 		s.feed.messages <- picture
 		if !s.isMute {
 			s.feed.messages <- edge.Message{Type: 8, Timestamp: picture.Timestamp, Data: []byte("\xaf\x01sound")}
@@ -56,7 +53,7 @@ func (s *rtpStream) send(pictures int) {
 	}
 }
 
-func (s *rtpStream) join(byUDP bool) *edge.RTPViewer {
+func (s *rtpStream) join(waits bool) *edge.RTPViewer {
 	ctx, cancel := context.WithTimeout(s.t.Context(), 2*time.Second)
 	defer cancel()
 
@@ -65,7 +62,7 @@ func (s *rtpStream) join(byUDP bool) *edge.RTPViewer {
 		s.t.Fatal(err)
 	}
 	s.t.Cleanup(v.Close)
-	v.Start(byUDP)
+	v.Start(!waits)
 
 	return v
 }
@@ -131,13 +128,9 @@ func TestRTPViewersSharePacketsFromTheCachedKeyFrame(t *testing.T) {
 	})
 }
 
-func TestRTPViewerGetsNoLargeBurstByUDP(t *testing.T) {
+func TestRTPViewerCanWaitForTheNextKeyFrame(t *testing.T) {
 	withRTPStream(t, func(s *rtpStream) {
-		s.filler = 10_000
-		s.send(3)
-		s.expect(s.join(true), 0, 2)
-
-		s.send(10)
+		s.send(13)
 		s.expect(s.join(false), 0, 12)
 
 		late := s.join(true)
@@ -201,4 +194,25 @@ func TestRTPIsDescribedBeforeTheFirstPicture(t *testing.T) {
 		s.expectInSDP(v, "H264", 1)
 		s.expectInSDP(v, "PCMA", 1)
 	})
+}
+
+func TestRTPClockSkipsAPauseOnlyIfMediaIsLost(t *testing.T) {
+	for lost, want := range map[time.Duration]uint32{0: 1, time.Minute: 3} {
+		withRTPStream(t, func(s *rtpStream) {
+			s.send(25)
+			v := s.join(false)
+			before := s.expect(v, 0, 24)[0]
+
+			time.Sleep(2 * time.Second)
+			s.pattern.Skip(lost)
+			s.send(1)
+			after, _ := v.Next(t.Context())
+
+			const atRTPTime = 20 // in the frame of a sender report
+			got := (binary.BigEndian.Uint32(after[0][atRTPTime:]) - binary.BigEndian.Uint32(before[atRTPTime:])) / 90_000
+			if got != want {
+				s.t.Errorf("with %v lost, the key frames are %d s apart; want %d", lost, got, want)
+			}
+		})
+	}
 }

@@ -90,7 +90,7 @@ func (p *rtspPerformance) publisher(c rtspClient) func(context.Context) {
 // player returns a function that plays a URL once, and records what the program makes of it.
 func (p *rtspPerformance) player(c rtspClient, url string, v *viewer) func(context.Context) {
 	line := "ffmpeg -nostdin -v error -analyzeduration 500k -fpsprobesize 0 -rtsp_transport %s -i %s " +
-		"-c copy -max_interleave_delta 100k -muxdelay 0 -flush_packets 1 -f mpegts -"
+		"-c copy -bsf:v dump_extra -max_interleave_delta 100k -muxdelay 0 -flush_packets 1 -f mpegts -"
 
 	switch c.program {
 	case rtspMediaMTX: // if it loses its source, it cuts its own viewer
@@ -116,6 +116,9 @@ func (p *rtspPerformance) player(c rtspClient, url string, v *viewer) func(conte
 	return func(ctx context.Context) {
 		v.lastError = runOnce(ctx, recording, fmt.Sprintf(line, c.transport, url))
 		v.connections[0].cut = v.lastError
+		if v.lastError != nil {
+			p.t.Errorf("%s: %v", v.place, v.lastError)
+		}
 	}
 }
 

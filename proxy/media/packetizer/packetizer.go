@@ -16,8 +16,9 @@ import (
 // ErrChanged means that a frame does not fit the description, so players need a new one.
 var ErrChanged = errors.New("the format of a track has changed")
 
-// reportInterval is the most media between two sender reports, in ms.
-const reportInterval = 2000
+// reportInterval is the most media between two sender reports, in ms. GStreamer ignores the one before a track's
+// first packet, so the next must come soon.
+const reportInterval = 500
 
 // Packetizer converts one stream. It is not safe for concurrent use.
 type Packetizer struct {
@@ -29,6 +30,9 @@ type Packetizer struct {
 	zero     time.Time // the wall clock at timestamp 0; unset before the first frame
 	now      int64     // the last frame's timestamp in ms, which does not wrap
 	reported int64     // the same at the last sender reports
+
+	arrived time.Time // of the last frame
+	skipped uint32    // ms that are added to all timestamps
 }
 
 // New returns a packetizer for the tracks that samples show. Those are the headers in force, and then a
@@ -102,7 +106,9 @@ func (p *Packetizer) Append(b []byte, m splice.Message, arrived time.Time) ([]by
 	}
 
 	p.hasBFrames = p.hasBFrames || part.Delay != 0
-	p.now += int64(int32(m.Timestamp - uint32(p.now)))
+	p.now += int64(int32(m.Timestamp + p.skipped - uint32(p.now)))
+	p.arrived = arrived
+
 	isFirst := p.zero.IsZero()
 	if isFirst {
 		p.zero = arrived.Add(-time.Duration(p.now) * time.Millisecond)
@@ -113,6 +119,17 @@ func (p *Packetizer) Append(b []byte, m splice.Message, arrived time.Time) ([]by
 	}
 
 	return t.appendFrame(b, &part, p.now), nil
+}
+
+// Resume says that the next frame continues the timestamps, although media may be lost. The RTP clocks then skip the pause.
+// Otherwise GStreamer takes all further packets for late, and corrects each track at another time.
+func (p *Packetizer) Resume(now time.Time) {
+	const shortestPause = 500 * time.Millisecond // longer than SRS collects frames
+
+	if pause := now.Sub(p.arrived); pause > shortestPause && !p.arrived.IsZero() {
+		p.skipped += uint32(pause.Milliseconds())
+		p.arrived = now
+	}
 }
 
 // appendReports ties all tracks to one clock. That clock follows the timestamps and is never corrected, because

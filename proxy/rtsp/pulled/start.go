@@ -23,17 +23,22 @@ const secondPictureWait = 250 * time.Millisecond
 type feed struct {
 	*edge.RTPViewer
 
-	mayNeedLeadIn bool
+	isFFmpeg   bool
+	hasStarted bool // the first picture has gone out
 }
 
+// Start gives the cached GOP only to ffmpeg by TCP. By UDP, that burst would overflow the socket. GStreamer and MediaMTX
+// set their clocks by the arrival of packets, so it would take their sound out of step.
 func (f *feed) Start(byUDP bool, userAgent string) {
-	f.mayNeedLeadIn = strings.HasPrefix(userAgent, "Lavf") || strings.HasPrefix(userAgent, "FFmpeg")
-	f.RTPViewer.Start(byUDP)
+	f.isFFmpeg = strings.HasPrefix(userAgent, "Lavf") || strings.HasPrefix(userAgent, "FFmpeg")
+	f.RTPViewer.Start(f.isFFmpeg && !byUDP)
 }
 
+// Next sends the first two pictures together, with the sound between them. A key frame often ends its batch, and
+// players would take the wait for the next batch for an offset of the sound.
 func (f *feed) Next(ctx context.Context) ([][]byte, error) {
 	batch, err := f.RTPViewer.Next(ctx)
-	if err != nil || !f.mayNeedLeadIn {
+	if err != nil || f.hasStarted {
 		return batch, err
 	}
 
@@ -42,7 +47,7 @@ func (f *feed) Next(ctx context.Context) ([][]byte, error) {
 
 	held := slices.Concat(batch...)
 	lead, hasPicture := leadIn(held)
-	f.mayNeedLeadIn = !hasPicture
+	f.hasStarted = hasPicture
 
 	for hasPicture && lead == nil && ctx.Err() == nil && batch != nil {
 		batch, _ = f.RTPViewer.Next(ctx) // the next call returns an error of the stream again
@@ -50,7 +55,7 @@ func (f *feed) Next(ctx context.Context) ([][]byte, error) {
 		lead, _ = leadIn(held)
 	}
 
-	if !f.HasBFrames() {
+	if !f.isFFmpeg || !f.HasBFrames() {
 		lead = nil
 	}
 
