@@ -1,6 +1,7 @@
 package gossip
 
 import (
+	"encoding/json"
 	"net/netip"
 	"strings"
 	"testing"
@@ -171,5 +172,28 @@ func TestFurtherPortsFollowWhatOlderPeersRead(t *testing.T) {
 		if got, err := decodeMeta([]byte(text)); err != nil || got != want {
 			t.Errorf("decode = %+v, %v; want %+v", got, err, want)
 		}
+	}
+}
+
+func TestStoredPortsKeepTheirReleasedForm(t *testing.T) {
+	const stored = `{"media":{"RTMP":1,"HTTP":2,"API":3,"SRT":4},"media_hosts":{"RTMP":"","HTTP":"192.0.2.1","API":"","SRT":""}}`
+
+	var m Meta
+
+	err := json.Unmarshal([]byte(stored), &m)
+	if err != nil || m.Media != (Ports{1, 2, 3, 4}) || m.MediaHosts[1].String() != "192.0.2.1" {
+		t.Fatalf("read %+v, %v", m, err)
+	}
+
+	var released struct {
+		Media struct{ SRT uint16 }
+		Hosts struct{ HTTP string } `json:"media_hosts"`
+	}
+
+	text, _ := json.Marshal(m)
+
+	err = json.Unmarshal(text, &released)
+	if err != nil || released.Media.SRT != 4 || released.Hosts.HTTP != "192.0.2.1" {
+		t.Errorf("0.6.0 reads %+v, %v", released, err)
 	}
 }

@@ -1,8 +1,10 @@
 package gossip
 
 import (
+	"encoding/json"
 	"math"
 	"net/netip"
+	"strings"
 
 	"srsx/fsm"
 	"srsx/fsm/wire"
@@ -47,4 +49,40 @@ func (m *Meta) readFurtherPorts(r *wire.Reader) {
 			m.MediaHosts[p] = host
 		}
 	}
+}
+
+// The file of known peers has both as an object, with the names of the protocols in upper case. All releases read it.
+
+// MarshalJSON implements [json.Marshaler].
+func (p Ports) MarshalJSON() ([]byte, error) { return marshalByName(p[:]) }
+
+// UnmarshalJSON implements [json.Unmarshaler].
+func (p *Ports) UnmarshalJSON(text []byte) error { return unmarshalByName(text, p[:]) }
+
+// MarshalJSON implements [json.Marshaler].
+func (h Hosts) MarshalJSON() ([]byte, error) { return marshalByName(h[:]) }
+
+// UnmarshalJSON implements [json.Unmarshaler].
+func (h *Hosts) UnmarshalJSON(text []byte) error { return unmarshalByName(text, h[:]) }
+
+func keyOf(protocol int) string { return strings.ToUpper(fsm.Protocol(protocol).String()) }
+
+func marshalByName[T any](values []T) ([]byte, error) {
+	byName := make(map[string]T)
+	for p, value := range values {
+		byName[keyOf(p)] = value
+	}
+
+	return json.Marshal(byName)
+}
+
+func unmarshalByName[T any](text []byte, values []T) error {
+	var byName map[string]T
+
+	err := json.Unmarshal(text, &byName)
+	for p := range values {
+		values[p] = byName[keyOf(p)]
+	}
+
+	return err
 }
