@@ -19,7 +19,7 @@ const (
 
 // Refusals. Their words are the reason phrase, which most clients show.
 var (
-	errAddress     = proxy.Refusal{Status: http.StatusBadRequest, Reason: "write the address as rtsp://HOST:PORT/PATH"}
+	errAddress     = proxy.Refusal{Status: http.StatusBadRequest, Reason: "the address needs the scheme rtsp, a host and a path"}
 	errDescription = proxy.Refusal{Status: http.StatusBadRequest, Reason: "the SDP must have 1 to 16 tracks"}
 	errNoStream    = proxy.Refusal{Status: http.StatusNotFound, Reason: "the stream is not published"}
 	errNoTrack     = proxy.Refusal{Status: http.StatusNotFound, Reason: "the stream has no such track"}

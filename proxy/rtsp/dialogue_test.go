@@ -1,15 +1,19 @@
 package rtsp_test
 
 import (
+	"context"
 	"errors"
 	"io"
 	"net/http"
 	"net/url"
 	"strings"
 	"testing"
+	"time"
 
 	"srsx/proxy"
+	"srsx/proxy/edge"
 	"srsx/proxy/panics"
+	"srsx/proxy/rtsp"
 	"srsx/proxy/transport/listen"
 	"srsx/test/kit/cameratest"
 	"srsx/test/kit/proxytest"
@@ -219,4 +223,26 @@ func TestPanicEndsOneSession(t *testing.T) {
 			nextPacket(t, other, 0)
 		})
 	}
+}
+
+func TestPlayerIsRelayedWhileThePullWaitsForARefusal(t *testing.T) {
+	s, _ := startPlainSite(t)
+	source := silentSource{patience: make(chan time.Duration, 1)}
+	s.addr = s.Serve(t, listen.Config{}, rtsp.NewServer(rtsp.Config{Opener: s.Router, NodeID: "edge", Source: source}).Serve)
+
+	answers := s.talk(t, strings.Replace(describe, "/a", "/locked", 1))
+	if patience := <-source.patience; patience > 3*time.Second || !strings.Contains(answers, " 401 ") {
+		t.Errorf("got %q after up to %s; want a challenge well within 5 s", answers, patience)
+	}
+}
+
+type silentSource struct{ patience chan time.Duration }
+
+func (silentSource) CanRelay() bool { return true }
+
+func (s silentSource) Open(ctx context.Context, _ proxy.Session, _ edge.Request) (rtsp.Feed, error) {
+	deadline, _ := ctx.Deadline()
+	s.patience <- time.Until(deadline)
+
+	return nil, context.DeadlineExceeded
 }

@@ -29,6 +29,9 @@ func (c *client) openOrRelay(ctx context.Context, m *rtspwire.Message) (answer, 
 // openFeed joins a player to the pull of its stream.
 func (c *client) openFeed(ctx context.Context) (description, error) {
 	timeout := sourceTimeout
+	if c.config.Source.CanRelay() {
+		timeout = relayAfter
+	}
 	if c.config.IsStarting != nil && c.config.IsStarting(c.request.Stream) {
 		timeout = answerTimeout
 	}

@@ -10,9 +10,10 @@ const (
 	maxAttempts  = 4 // DESCRIBE or ANNOUNCE, so one connection cannot try many passwords
 	maxTracks    = 16
 
-	greetingTimeout = 3 * time.Second  // for an origin's first answer, so that the session fails over in time
-	answerTimeout   = 15 * time.Second // for the others; MediaMTX waits 10 s for a source on demand
-	sourceTimeout   = 5 * time.Second  // for the tracks of a pulled stream
+	greetingTimeout = 3 * time.Second   // for an origin's first answer, so that the session fails over in time
+	answerTimeout   = 15 * time.Second  // for the others; MediaMTX waits 10 s for a source on demand
+	sourceTimeout   = 5 * time.Second   // for the tracks of a pulled stream
+	relayAfter      = sourceTimeout / 2 // the same if a relay can follow; go2rtc gives up after 5 s
 )
 
 // A running session.

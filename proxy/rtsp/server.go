@@ -11,6 +11,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"net"
 	"sync"
@@ -83,6 +84,9 @@ func (s *Server) serve(ctx context.Context, conn net.Conn) {
 	c := &client{config: &s.config, conn: conn, addr: inet.AddrPortOf(conn.RemoteAddr()), acceptedAt: time.Now()}
 	c.release(panics.Call(func() error { return c.run(ctx) }))
 
+	if errors.Is(c.refusal, lb.ErrNoOrigin) || errors.Is(c.refusal, proxy.ErrNotServed) {
+		c.refusal = fmt.Errorf("%w (an origin needs rtsp: [PORT]; to play without that, set -role both)", c.refusal)
+	}
 	if c.refusal != nil {
 		s.refusals.Log(c.addr, c.refusal)
 	}

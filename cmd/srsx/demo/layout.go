@@ -11,6 +11,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"srsx/cmd/srsx/command"
+	"srsx/lb"
 )
 
 const (
@@ -19,6 +20,7 @@ const (
 	configFile = "srsx.yaml"
 
 	originCount = 3
+	maxDemos    = 20 // that find a port for RTSP by themselves
 
 	// The user's clients connect to the first peer, and would have to reconnect if it were killed.
 	// So it never stays the leader.
@@ -71,6 +73,13 @@ func newLayout(ctx context.Context, args *cli.Context) (*layout, error) {
 	firstFlags := []string{"-role", "both"} // it makes RTSP, which the origins lack
 	for _, l := range firstListeners() {
 		port := args.Int(l.flag)
+		if !lb.IsStandard.Includes(l.flag) && l.host == "" && !args.IsSet(l.flag) { // a script for an earlier release names no other
+			for last := port + maxDemos; port < last && checkFree(ctx, ":"+strconv.Itoa(port)) != nil; {
+				port++
+			}
+			_ = args.Set(l.flag, strconv.Itoa(port)) // the flag exists
+		}
+
 		if port < 1 || port > math.MaxUint16 {
 			return nil, command.UsageErrorf("-%s %d is not a port", l.flag, port)
 		}

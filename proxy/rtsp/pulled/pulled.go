@@ -63,7 +63,8 @@ func (s *Source) Open(ctx context.Context, session proxy.Session, r edge.Request
 	}
 
 	leftOut := strings.Join(viewer.LeftOut(), ", ")
-	if viewer.Description() == nil {
+	mayLackPicture := !bytes.Contains(viewer.Description(), []byte("m=video")) // MediaMTX leaves out M-JPEG and VP8
+	if viewer.Description() == nil || ((mayLackPicture || leftOut != "") && s.CanRelay()) {
 		viewer.Close()
 		return nil, fmt.Errorf("%w (%s): %s", errNoTrack, leftOut, remedy)
 	}
@@ -71,10 +72,6 @@ func (s *Source) Open(ctx context.Context, session proxy.Session, r edge.Request
 	stream := r.Stream.String()
 	if leftOut != "" {
 		s.warnings.Do(func() { s.log.Warn("RTSP players miss a track", "stream", stream, "codec", leftOut, "do", remedy) })
-	} else if !bytes.Contains(viewer.Description(), []byte("m=video")) && s.CanRelay() { // MediaMTX leaves out M-JPEG and VP8
-		s.warnings.Do(func() {
-			s.log.Info("RTSP players get only sound", "stream", stream, "do", "if there is a picture, "+remedy)
-		})
 	}
 
 	return &feed{RTPViewer: viewer}, nil
