@@ -92,7 +92,7 @@ long: deps cross e2e-long fuzz faults chaos soak healthy ## what is slow by natu
 
 # Without a package argument, go test also prints the summary of a run that passes.
 real: SEEDS ?= 20
-real: judge ## whole shows on real origins; SEEDS=n (20) from SEED=n (1), ORIGIN=srs or a version, PARALLEL=n (4); 90 minutes, then a channel for SOAK (1h)
+real: judge ## whole shows on real origins; SEEDS=n (20) from SEED=n (1), ORIGIN=srs or a version, PARALLEL=n (4); two hours, then a channel for SOAK (1h)
 	go test -C test/kit/origintest -tags full -count=1
 	go test -C test/real -tags full -count=1 -timeout 12h -parallel $(PARALLEL) -seed $(SEED) -seeds $(SEEDS) -origin '$(ORIGIN)' -skip Marathon
 	go test -C test/e2e -tags full,long -count=1 -timeout 1h -run 'Guides|Readme'
