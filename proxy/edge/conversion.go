@@ -82,6 +82,10 @@ func (c *conversion) convert(s *segment) (changed error) {
 		size += len(m.Data) + len(m.Data)/64 + overhead
 	}
 
+	if n := len(s.messages); n > 0 && c.packetizer.HasStoodStill(s.messages[n-1].Timestamp, s.sealedAt) {
+		c.packetizer.Resume(s.sealedAt)
+	}
+
 	packets := make([]byte, 0, size)
 	for _, m := range s.messages {
 		var err error

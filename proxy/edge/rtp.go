@@ -51,7 +51,7 @@ func (v *RTPViewer) HasBFrames() bool {
 }
 
 // Start moves the viewer to the cached key frame, or makes it wait for the next one.
-func (v *RTPViewer) Start(fromCache bool) {
+func (v *RTPViewer) Start(fromCache bool) { //nolint:revive // the caller computes it
 	w := v.watcher
 	s := w.stream
 	s.mu.Lock()

@@ -196,8 +196,32 @@ func TestRTPIsDescribedBeforeTheFirstPicture(t *testing.T) {
 	})
 }
 
-func TestRTPClockSkipsAPauseOnlyIfMediaIsLost(t *testing.T) {
-	for lost, want := range map[time.Duration]uint32{0: 1, time.Minute: 3} {
+func TestRTPClockKeepsMediaThatWasOnlyDelayed(t *testing.T) {
+	withRTPStream(t, func(s *rtpStream) {
+		s.send(5)
+		v := s.join(false)
+		before := s.expect(v, 0, 4)[0]
+
+		time.Sleep(1100 * time.Millisecond)
+		for range 20 {
+			s.feed.messages <- edge.Message(s.pattern.Next())
+		}
+		time.Sleep(200 * time.Millisecond)
+		_, _ = v.Next(t.Context())
+
+		s.send(1)
+		after, _ := v.Next(t.Context())
+
+		const atRTPTime = 20 // in the frame of a sender report
+		if got := binary.BigEndian.Uint32(after[0][atRTPTime:]) - binary.BigEndian.Uint32(before[atRTPTime:]); got != 90_000 {
+			s.t.Errorf("the key frames are %d ticks apart; want a second", got)
+		}
+	})
+}
+
+// The timestamps jump, or a peer upstream has closed their gap already.
+func TestRTPClockSkipsAPauseIfMediaIsLost(t *testing.T) {
+	for lost, want := range map[time.Duration]uint32{0: 3, time.Minute: 3} {
 		withRTPStream(t, func(s *rtpStream) {
 			s.send(25)
 			v := s.join(false)

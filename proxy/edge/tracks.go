@@ -33,9 +33,10 @@ type run struct {
 }
 
 func (r *run) keepSample(m Message, tr splice.Track) {
-	if tr == (splice.Track{Type: splice.Video}) {
+	switch tr {
+	case splice.Track{Type: splice.Video}:
 		r.picture = m
-	} else if tr == (splice.Track{Type: splice.Audio}) {
+	case splice.Track{Type: splice.Audio}:
 		r.sound = m
 	}
 }
@@ -68,7 +69,7 @@ func millis(difference uint32) time.Duration {
 
 // tracks returns the stream's tracks, or 0 and the time after which to ask again. As at SRS, frames
 // decide: some cameras announce sound and never send any. With trustsHeader, video need not have a frame yet.
-func (s *stream) tracks(trustsHeader bool) (tracks Tracks, wait time.Duration) {
+func (s *stream) tracks(trustsHeader bool) (tracks Tracks, wait time.Duration) { //nolint:revive // it changes one of the waits
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	announced := s.announced()

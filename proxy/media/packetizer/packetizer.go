@@ -132,6 +132,16 @@ func (p *Packetizer) Resume(now time.Time) {
 	}
 }
 
+// HasStoodStill reports whether the timestamps, up to the last one of a batch, hide a pause of over a second. A peer
+// upstream has then joined two origins. After a mere delay, the batch would have the media of that pause.
+func (p *Packetizer) HasStoodStill(last uint32, arrived time.Time) bool {
+	const longestBatch = 500 // ms
+
+	step := int32(last + p.skipped - uint32(p.now))
+
+	return arrived.Sub(p.arrived) > time.Second && step > 0 && step < longestBatch
+}
+
 // appendReports ties all tracks to one clock. That clock follows the timestamps and is never corrected, because
 // ffmpeg would move its own timestamps with it.
 func (p *Packetizer) appendReports(b []byte) []byte {
