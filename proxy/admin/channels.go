@@ -115,7 +115,7 @@ func (a channelsAPI) add(r *http.Request, request ChannelRequest) (object, error
 	}
 
 	site := a.siteAt("", urltext.BareHost(r.Host))
-	return jsonapi.WithData(AddedChannel{channels[0], site.Addresses(name, false, "")}), nil
+	return jsonapi.WithData(AddedChannel{Channel: channels[0], Addresses: site.Addresses(name, false, "")}), nil
 }
 
 func (a channelsAPI) remove(r *http.Request) (object, error) {

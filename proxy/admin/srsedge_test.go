@@ -39,7 +39,7 @@ func edgeAPI(t *testing.T, role string) (api, uint64) {
 	}
 	for _, kind := range []proxy.Kind{"pull", "rtmp", "flv", "whep"} {
 		session, err := router.Open(t.Context(), proxy.Request{
-			Stream: lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "cam"}, Kind: proxy.Kind(kind), Shared: kind != "pull", TcURL: "rtmp://h/live?key=hidden",
+			Stream: lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "cam"}, Kind: kind, Shared: kind != "pull", TcURL: "rtmp://h/live?key=hidden",
 		})
 		if err != nil {
 			t.Fatal(err)

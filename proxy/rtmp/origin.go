@@ -93,7 +93,7 @@ func (c *client) setUpOrigin(ctx context.Context, conn net.Conn, origin lb.Origi
 	defer panics.Unwind(u.abort)
 	err := u.handshake(c, origin, s)
 	if err == nil {
-		err = u.replay(c, origin, s)
+		err = u.replay(c, origin, s) //nolint:contextcheck // RTMPHabits does no I/O
 	}
 	if err != nil {
 		_ = u.Close()

@@ -133,7 +133,7 @@ func (c *client) handle(ctx context.Context, m *rtspwire.Message) (a answer, err
 // control answers the requests that need no origin, before and after the start. It does not block.
 func (c *client) control(m *rtspwire.Message) (answer, error) {
 	switch m.Method {
-	case "OPTIONS":
+	case http.MethodOptions:
 		return answer{header: []string{"Public: OPTIONS, DESCRIBE, ANNOUNCE, SETUP, PLAY, RECORD, PAUSE, GET_PARAMETER, TEARDOWN"}}, nil
 	case "GET_PARAMETER", "SET_PARAMETER", "TEARDOWN": // the first two are keepalives
 		return c.inSession(), nil

@@ -16,7 +16,7 @@ func (c *client) openOrRelay(ctx context.Context, m *rtspwire.Message) (answer, 
 
 	hasSourceFailed := err != nil && c.request.Shared && c.session.Context().Err() == nil
 	if !hasSourceFailed || !c.config.Source.CanRelay() {
-		return c.releaseOnError(a, err)
+		return c.releaseOnError(a, err) //nolint:contextcheck // the session's context comes from ctx
 	}
 
 	c.release(err)

@@ -177,7 +177,7 @@ func TestClientCertificateErrors(t *testing.T) {
 		"-cert " + ca.File:                      "-cert: certificate " + ca.File,
 		"-cert " + file + " -cert-key a,b":      "cert-key: 2 keys for 1 certificates",
 		"-tls-only rtmp":                        "tls-only needs -cert or -acme",
-		"-cert " + file + " -tls-only rtmp,rtc": `"rtc" is none of rtmp, http, api, system-api`,
+		"-cert " + file + " -tls-only rtmp,rtc": `"rtc" is none of rtmp, http, api, rtsp, system-api`,
 		"-acme localhost":                       `"localhost" is not a whole name`,
 		"-acme *.example.com":                   `"*.example.com" is not a whole name`,
 		"-acme-url http://ca.example.com":       "is not an https:// URL",

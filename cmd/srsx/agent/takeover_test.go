@@ -168,7 +168,7 @@ func TestWrongListsOfPortsAreRefused(t *testing.T) {
 	for flags, want := range map[string]string{
 		"-http 8080,8080":                "both listen on TCP port 8080",
 		"-http 8080,off":                 "empty or off",
-		"-srt 1,2":                       "only rtmp, http and api take several",
+		"-srt 1,2":                       "only rtmp, http, api and rtsp take several",
 		"-http 8080 -api 127.0.0.1:8080": "both listen",
 		"-http 8080 -api 8080 -acme a.example -tls-only api": "name both or neither",
 	} {

@@ -136,7 +136,7 @@ func (s *session) receive() (rtspwire.Message, error) {
 
 func (s *session) answer(m rtspwire.Message) error {
 	status := "501 Not Implemented"
-	if m.Method == "OPTIONS" || m.Method == "GET_PARAMETER" {
+	if m.Method == http.MethodOptions || m.Method == "GET_PARAMETER" {
 		status = "200 OK"
 	}
 

@@ -23,7 +23,7 @@ func (s *Server) noteStaticMaster(from *http1.Request, files fs.FS, name string)
 	if err != nil {
 		return
 	}
-	defer file.Close()
+	defer func() { _ = file.Close() }()
 
 	text, _ := io.ReadAll(io.LimitReader(file, maxStaticMaster)) // the viewer's own read reports an error
 	if !m3u8.IsMaster(text) {

@@ -71,7 +71,9 @@ func (s *Source) Open(ctx context.Context, session proxy.Session, r edge.Request
 
 	stream := r.Stream.String()
 	if leftOut != "" {
-		s.warnings.Do(func() { s.log.Warn("RTSP players miss a track", "stream", stream, "codec", leftOut, "do", remedy) })
+		s.warnings.Do(func() {
+			s.log.WarnContext(ctx, "RTSP players miss a track", "stream", stream, "codec", leftOut, "do", remedy)
+		})
 	}
 
 	return &feed{RTPViewer: viewer}, nil

@@ -16,7 +16,7 @@ const longKeyFrameInterval = 4.5
 func advise(r *Report, longestStill time.Duration) []Advice {
 	advice := []Advice{}
 	add := func(code, format string, args ...any) {
-		advice = append(advice, Advice{code, fmt.Sprintf(format, args...)})
+		advice = append(advice, Advice{Code: code, Text: fmt.Sprintf(format, args...)})
 	}
 	video, _ := r.Media.First(describe.Video)
 	hasWebRTC := slices.ContainsFunc(r.Audience, func(a Audience) bool { return proxy.Kind(a.Protocol).IsNegotiated() })

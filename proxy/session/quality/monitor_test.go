@@ -120,7 +120,7 @@ func TestSlowViewersCountAgainstTheWholeAudience(t *testing.T) {
 		}
 		r = a.inspect("crowded")
 		requireVerdict(t, r, OK, "Of 22 viewers, only 1 fell behind.")
-		want := []Audience{{"a", "flv", 1, 0}, {"b", "flv", 1, 1}, {"c", "hls", 20, 0}}
+		want := []Audience{{Peer: "a", Protocol: "flv", Viewers: 1, Behind: 0}, {Peer: "b", Protocol: "flv", Viewers: 1, Behind: 1}, {Peer: "c", Protocol: "hls", Viewers: 20, Behind: 0}}
 		if !slices.Equal(r.Audience, want) || len(r.WorstViewers) != worstViewers {
 			t.Errorf("audience = %v with %d worst; want %v", r.Audience, len(r.WorstViewers), want)
 		}

@@ -44,6 +44,7 @@ func (t *Tagger) Tags(f Frame) (tags []mediatest.Tag) {
 		add(mediatest.TypeAudio, []byte{0xaf, 0, 0x11, 0x90}) // AAC LC, 48 kHz, stereo
 	}
 	switch f.Track {
+	case KLV, Language: // only MPEG-TS has them
 	case Data:
 		// SRS and nginx-rtmp pass on no data message but onMetaData, so a cue point comes in both forms.
 		name := amf0.ObjectEntry{Key: "name", Value: string(f.Units[0])}

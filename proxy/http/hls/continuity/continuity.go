@@ -128,6 +128,7 @@ type view struct {
 	server         lb.OriginID      // that has sent it, if this peer has asked
 	text           string           // as the origin wrote it, but for the hls_ctx; empty: it came from another peer
 	seen, advanced time.Time        // when it last arrived, and last had a new segment
+	isReady        bool             // the result of settle
 	failed         bool             // an origin has failed since
 	failedAt       fingerprint.Full // the last that did
 	dropped        bool             // its own origin has had no playlist since, while the stream was published
@@ -177,9 +178,9 @@ func (t *Tracker) Continue(ctx context.Context, r Request, response Response, re
 
 	fresh.server = response.Server
 	fresh.Context = r.Context != ""
-	isReady := t.settle(ctx, p, &r, fresh, read)
+	fresh.isReady = t.settle(ctx, p, &r, fresh, read)
 
-	w, isEarly := t.advance(ctx, p, &r, fresh, isReady, t.recall(p, &r, fresh, read))
+	w, isEarly := t.advance(ctx, p, &r, fresh, t.recall(p, &r, fresh, read))
 	if w == nil {
 		return nil, isEarly
 	}
@@ -219,7 +220,7 @@ func hasNoSegmentYet(text string) bool {
 }
 
 // advance stores a playlist and returns the window to serve; nil: the origin's own, or none yet. recalled may be nil.
-func (t *Tracker) advance(ctx context.Context, p *playlist, r *Request, fresh *view, isReady bool, recalled *view) (w *window, isEarly bool) {
+func (t *Tracker) advance(ctx context.Context, p *playlist, r *Request, fresh *view, recalled *view) (w *window, isEarly bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
@@ -227,9 +228,9 @@ func (t *Tracker) advance(ctx context.Context, p *playlist, r *Request, fresh *v
 		return nil, false
 	}
 
-	p.isEarly = !isReady || p.hasChanged(r, fresh)
+	p.isEarly = !fresh.isReady || p.hasChanged(r, fresh)
 	if p.isEarly {
-		if isReady && p.isOf(*r) {
+		if fresh.isReady && p.isOf(*r) {
 			w = p.viewOf(*r).stored()
 		}
 		if w != nil && p.isWatched(w) {

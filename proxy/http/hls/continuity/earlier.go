@@ -254,7 +254,7 @@ func (t *Tracker) DueCheck(r Request) *Check {
 }
 
 // Report takes the result. Neither is true if the origin has not told.
-func (c *Check) Report(exists, isGone bool) {
+func (c *Check) Report(exists, isGone bool) { //nolint:revive // they are results, and no options
 	p := c.playlist
 	p.mu.Lock()
 	defer p.mu.Unlock()

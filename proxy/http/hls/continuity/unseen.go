@@ -88,8 +88,7 @@ func (t *Tracker) missedMoves(p *playlist, r *Request, fresh *view, beside *neig
 		u.limit = p.Forecast.limit(time.Now())
 	}
 
-	hasReturned := p.Server == fresh.server || slices.ContainsFunc(all, func(m move) bool { return m.From == fresh.server })
-	u.first, isReady = p.firstSince(u.last.At, fresh, hasReturned)
+	u.first, isReady = p.firstSince(u.last.At, fresh, all)
 
 	return u, moves, isReady
 }
@@ -118,7 +117,8 @@ func (p *playlist) movesSince(all []move, r *Request, to lb.OriginID) []move {
 
 // firstSince returns the number of the first segment that an origin has written since a move. It may be no longer
 // listed. at is zero if the time is not known. Origins keep the segments of an earlier visit, and mark the next one.
-func (p *playlist) firstSince(at time.Time, fresh *view, hasReturned bool) (first int, isReady bool) {
+func (p *playlist) firstSince(at time.Time, fresh *view, all []move) (first int, isReady bool) {
+	hasReturned := p.Server == fresh.server || slices.ContainsFunc(all, func(m move) bool { return m.From == fresh.server })
 	elapsed := time.Since(at)
 	byTime := max(fresh.firstAfter(at), fresh.firstWithMedia())
 
@@ -207,11 +207,14 @@ func (u *unseenMoves) replayVisit(n numbering, before *window, visit *view, peri
 	first := visit.lastMarked()
 	end := max(visit.startOfLast(period-visit.pace()/10, visit.next()), first+1)
 
-	if n.Next == 0 {
+	isPresentRun := before == nil && n.Server == visit.server && visit.next()+n.Offset >= n.Next && end+n.Offset > n.Start
+
+	switch {
+	case n.Next == 0:
 		n = n.at(visit)
-	} else if before == nil && n.Server == visit.server && visit.next()+n.Offset >= n.Next && end+n.Offset > n.Start {
+	case isPresentRun:
 		end = max(end, n.Next-n.Offset)
-	} else {
+	default:
 		isJoined := before != nil && (first > visit.first() || visit.hasStart())
 		ended := n.ending(before, isJoined)
 		if before == nil {
