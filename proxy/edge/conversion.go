@@ -105,3 +105,10 @@ func (c *conversion) convert(s *segment) (changed error) {
 
 // packetsByTracks holds what each conversion has made of a segment.
 type packetsByTracks [(Audio | Video) + 1][]byte
+
+// awaitsBurst leaves the first batch after a pause to the timer. Its length tells whether media was lost or only delayed.
+func (s *stream) awaitsBurst(now time.Time) bool {
+	const maxBurst = 2 << 20 // bytes: over half a second at 25 Mbit/s
+
+	return len(s.conversions) > 0 && s.hub.merge > 0 && s.size < maxBurst && now.Sub(s.latest.sealedAt) > time.Second
+}

@@ -26,9 +26,14 @@ func startEdge(t *testing.T) (*edge.Edge, *upstream) {
 // startListedEdge is startEdge, and also returns the list of pulls.
 func startListedEdge(t *testing.T) (*edge.Edge, *upstream, *edge.Monitor) {
 	t.Helper()
+	return startBatchingEdge(t, 0)
+}
+
+func startBatchingEdge(t *testing.T, merge time.Duration) (*edge.Edge, *upstream, *edge.Monitor) {
+	t.Helper()
 	up := &upstream{ends: make(map[string]int)}
 	monitor := &edge.Monitor{}
-	e := edge.NewEdge(edge.Config{Opener: up, Source: source{up}, Monitor: monitor})
+	e := edge.NewEdge(edge.Config{Opener: up, Source: source{up}, Monitor: monitor, Merge: merge})
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() { _ = e.Run(ctx) })

@@ -27,9 +27,14 @@ type rtpStream struct {
 
 func withRTPStream(t *testing.T, test func(*rtpStream)) {
 	t.Helper()
+	withBatchedRTPStream(t, 0, test)
+}
+
+func withBatchedRTPStream(t *testing.T, merge time.Duration, test func(*rtpStream)) {
+	t.Helper()
 
 	synctest.Test(t, func(t *testing.T) {
-		e, up := startEdge(t)
+		e, up, _ := startBatchingEdge(t, merge)
 		defer watch(t, e).Close()
 
 		s := &rtpStream{t: t, edge: e, feed: up.last(), pattern: mediatest.NewPattern("cam")}
@@ -197,7 +202,7 @@ func TestRTPIsDescribedBeforeTheFirstPicture(t *testing.T) {
 }
 
 func TestRTPClockKeepsMediaThatWasOnlyDelayed(t *testing.T) {
-	withRTPStream(t, func(s *rtpStream) {
+	withBatchedRTPStream(t, 10*time.Millisecond, func(s *rtpStream) {
 		s.send(5)
 		v := s.join(false)
 		before := s.expect(v, 0, 4)[0]

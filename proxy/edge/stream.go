@@ -87,7 +87,7 @@ func (s *stream) addTrack(m Message) {
 	s.lineup.Store(withTrack(s.lineup.Load(), m))
 
 	s.batch(m, role, tr)
-	if s.isDue(tr, now) {
+	if s.isDue(tr, now) && !s.awaitsBurst(now) {
 		s.flush()
 	}
 }
