@@ -96,7 +96,7 @@ func (x *exchange) attach() {
 	x.toClient.socket = x.config.Engine.Attach(x.conn, relay.SocketConfig{
 		OnRead:       func(b []byte) { x.do(func() { x.readClient(b) }) },
 		OnDrain:      func() { x.do(func() { jobs.Signal(x.drained) }) },
-		OnError:      func(end relay.End) { x.End(x.clientFailure(end.Err)) },
+		OnError:      func(end relay.End) { x.do(func() { x.End(x.clientFailure(end.Err)) }) },
 		WriteTimeout: listen.WriteTimeout,
 	})
 
