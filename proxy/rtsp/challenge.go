@@ -10,7 +10,7 @@ import (
 // A client first asks without its password. If the origin wants one, the session waits for the repeated request. A
 // second session would ask the hooks again, and begin another show.
 
-// challengeTimeout is for a program that has the password. A person who must type it gets a new session.
+// challengeTimeout is how long a session waits for the request with the password. A later request starts a new session.
 const challengeTimeout = 2 * time.Second
 
 func (c *client) startChallenge() {
