@@ -157,12 +157,20 @@ func (c *choosers) awaitRendition(n int, limit time.Duration) {
 			hasFailed := err != nil || now.Error != ""
 			if hasFailed || s.still > limit || time.Since(began) > browserPatience {
 				c.fail("%s does not play rendition %d: still for %.2f s, at %+v (%v)", name, n, s.still.Seconds(), now, err)
+				c.keepLog()
 				delete(screens, name)
 			} else if played[name] > 2*c.gop() {
 				c.note("%s %s plays rendition %d: still for %.2f s", clock(), name, n, s.still.Seconds())
 				delete(screens, name)
 			}
 		}
+	}
+}
+
+func (c *choosers) keepLog() {
+	text, err := chromedp.Run(c.page.ctx, chromedp.Evaluate[string](`hlsLog.join("\n")`))
+	if err == nil {
+		c.keep("hls.js.log", []byte(text))
 	}
 }
 

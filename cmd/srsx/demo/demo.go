@@ -31,6 +31,9 @@ type demo struct {
 	layout *layout
 	group  *group
 	api    *admin.Client // of the first peer
+
+	leader    string // the last that updateLeader has seen
+	hasBanner bool
 }
 
 // run returns when ctx has ended or a server has failed, and all servers are gone.

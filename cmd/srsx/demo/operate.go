@@ -31,6 +31,7 @@ func (d *demo) operate(ctx context.Context) error {
 	}
 
 	d.printBanner()
+	d.hasBanner = true
 
 	changed := make(chan struct{}, 1)
 	follow := func(ctx context.Context) error {
@@ -85,11 +86,27 @@ func (d *demo) updateLeader(ctx context.Context) error {
 		return err
 	}
 
+	d.reportLeader(answer.Leader)
 	if answer.Leader == firstPeer {
 		return errors.Join(errNoTarget, d.replaceLeader(ctx))
 	}
 
 	return d.writePID(leaderPIDFile, answer.Leader)
+}
+
+// reportLeader prints a change of the leader. The events can miss a lead that is as short as the first peer's.
+func (d *demo) reportLeader(name string) {
+	isNews := d.hasBanner && name != "" && name != d.leader
+	d.leader = name
+	if !isNews {
+		return
+	}
+
+	if name == firstPeer {
+		d.say("The peers elected %s. Your player is connected to it, so the demo asks for another leader.", name)
+	} else {
+		d.say("The peers elected %s as their leader.", name)
+	}
 }
 
 // replaceLeader names the next leader. Without a name, a request that comes late would give the lead back to the first peer.
@@ -116,7 +133,7 @@ func (d *demo) writePID(file, name string) error {
 
 // report prints the events that answer the printed commands. "srsx monitor" has all.
 func (d *demo) report(event []byte) error {
-	var e struct{ Kind, Stream, Origin, From, Peer, Reason string }
+	var e struct{ Kind, Stream, Origin, From string }
 	err := json.Unmarshal(event, &e)
 	if err != nil {
 		return err
@@ -130,10 +147,6 @@ func (d *demo) report(event []byte) error {
 		d.say("%s failed, so srsx moved %s to %s.", e.From, mainStream, e.Origin)
 	case e.Kind == "suspected" && isMain:
 		d.say("So many origins failed under %s that srsx suspects it of crashing them. It waits for its own to come back.", mainStream)
-	case e.Kind == "leader" && e.Peer == firstPeer:
-		d.say("The peers elected %s. Your player is connected to it, so the demo asks for another leader.", e.Peer)
-	case e.Kind == "leader":
-		d.say("The peers elected %s as their leader.", e.Peer)
 	}
 
 	return nil
