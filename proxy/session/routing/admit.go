@@ -29,6 +29,7 @@ type gate struct {
 	channels             Channels
 	balancer             func() lb.Balancer
 	fence                atomic.Pointer[showFence] // usually nil
+	outage               atomic.Pointer[showFence] // see outage.go; usually nil
 }
 
 // verdict is the result of an admission.

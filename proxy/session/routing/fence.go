@@ -1,7 +1,6 @@
 package routing
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -33,6 +32,8 @@ var errFenced = fmt.Errorf("%w: this peer is cut off from others, and cannot tel
 type showsOnAir struct {
 	Fed      []show.ID `json:"fed,omitempty"`      // by its own encoders
 	Unlogged []show.ID `json:"unlogged,omitempty"` // begun without the log
+
+	InContact time.Duration `json:"in_contact,omitempty"` // see outage.go
 }
 
 // showFence lists what may pass. It does not change.
@@ -40,8 +41,15 @@ type showFence struct {
 	shows map[show.ID]bool
 	feeds map[feed]bool
 
-	since  time.Time
+	since  time.Time             // zero: since before this peer's start
 	seenAt map[show.ID]time.Time // when each could last pass
+
+	contactSince time.Time // zero while it is up; see outage.go
+}
+
+// lastSaw returns the last time at which a show was surely on air.
+func (f *showFence) lastSaw(id show.ID) time.Time {
+	return slices.MaxFunc([]time.Time{f.since, f.seenAt[id], id.Began()}, time.Time.Compare)
 }
 
 // fenceKeeper is the state of fenceJob.
@@ -67,7 +75,7 @@ func (k *fenceKeeper) review(ctx context.Context) {
 
 	k.wasInContact = k.look(ctx, next)
 	if k.wasInContact {
-		r.gate.fence.Store(nil)
+		r.reviewOutage(ctx)
 		k.dueAt = time.Now().Add(fenceDelay)
 		k.witness.restart(func(lb.Stream) bool { return true })
 
@@ -76,7 +84,8 @@ func (k *fenceKeeper) review(ctx context.Context) {
 
 	isDue := time.Now().After(k.dueAt)
 	if isDue || r.gate.fence.Load() != nil {
-		r.gate.raise(next)
+		r.gate.noteSightings(next)
+		r.gate.fence.Store(next)
 	}
 	if isDue {
 		r.endFenced()
@@ -124,6 +133,8 @@ func (r *Router) askForShows(ctx context.Context, into *showFence) (reached int)
 
 	into.shows = make(map[show.ID]bool)
 	for _, reply := range replies {
+		into.noteContact(reply.Answer.InContact)
+
 		for _, id := range slices.Concat(reply.Answer.Fed, reply.Answer.Unlogged) {
 			r.config.Shows.Hear(id)
 		}
@@ -132,7 +143,18 @@ func (r *Router) askForShows(ctx context.Context, into *showFence) (reached int)
 		}
 	}
 
+	if len(gaps.TooOld) > 0 { // they name no encoders, so the log must do
+		into.noteContact(staleLogTime)
+	}
+
 	return len(replies) + len(gaps.TooOld)
+}
+
+// noteContact takes a peer's time in contact. It has no effect on a fence that is up.
+func (f *showFence) noteContact(period time.Duration) {
+	if since := time.Now().Add(-period); since.Before(f.contactSince) {
+		f.contactSince = since
+	}
 }
 
 func (r *Router) answerShowsOnAir(group.Nothing) showsOnAir {
@@ -143,7 +165,7 @@ func (r *Router) answerShowsOnAir(group.Nothing) showsOnAir {
 		}
 	}
 
-	answer := showsOnAir{Unlogged: r.config.Shows.Unlogged()}
+	answer := showsOnAir{Unlogged: r.config.Shows.Unlogged(), InContact: r.gate.timeInContact()}
 	for _, stream := range streams {
 		if id := r.config.Shows.Latest(stream).ID; id != "" {
 			answer.Fed = append(answer.Fed, id)
@@ -165,29 +187,43 @@ func isViewerOrPull(e *sessions.Entry) bool { return !e.Request.Publish && !isOf
 
 // isFenced reports whether a request may lead to a show that this peer does not know.
 func (g *gate) isFenced(req *proxy.Request) bool {
-	f := g.fence.Load()
+	f := g.lastFence()
 	if f == nil {
 		return false
 	}
 
 	isUnknown := func(stream lb.Stream) bool {
-		id := g.showOf(stream).ID
-		placement, _, _ := g.balancer().Lookup(stream)
-		awaitsViewer := g.channels.IsOnDemand(stream) && !placement.Publishing
+		isKnownToBeOver := !f.contactSince.IsZero() && !g.isPublished(stream)
 
-		return id != "" && !awaitsViewer && !f.shows[id] && !f.feeds[feed{placement.Origin, stream}]
+		return !isKnownToBeOver && g.stops(f, stream)
 	}
 
 	return isUnknown(req.Stream) || slices.ContainsFunc(req.Aliases, isUnknown)
 }
 
-// raise replaces the fence.
-func (g *gate) raise(next *showFence) {
+// stops reports whether a fence does not let the latest show of a stream pass.
+func (g *gate) stops(f *showFence, stream lb.Stream) bool {
+	id := g.showOf(stream).ID
+	if id == "" {
+		return false
+	}
+	if !f.contactSince.IsZero() {
+		return f.contactSince.Sub(f.lastSaw(id)) > fenceDelay
+	}
+
+	placement, _, _ := g.balancer().Lookup(stream)
+	awaitsViewer := g.channels.IsOnDemand(stream) && !placement.Publishing
+
+	return !awaitsViewer && !f.shows[id] && !f.feeds[feed{placement.Origin, stream}]
+}
+
+// noteSightings gives a new fence the times of the last one, and adds the shows that pass now.
+func (g *gate) noteSightings(next *showFence) {
 	now := time.Now()
 	next.since = now
 	next.seenAt = make(map[show.ID]time.Time)
 
-	if last := g.fence.Load(); last != nil && !last.since.IsZero() {
+	if last := g.lastFence(); last != nil {
 		next.since = last.since
 		maps.Copy(next.seenAt, last.seenAt)
 	}
@@ -200,18 +236,13 @@ func (g *gate) raise(next *showFence) {
 			next.seenAt[g.shows.Latest(f.stream).ID] = now
 		}
 	}
-
-	g.fence.Store(next)
 }
 
 // hasLostShow reports whether a guarded stream has been fenced for some time. Its show is over then, whatever the log says.
 func (g *gate) hasLostShow(stream lb.Stream, atLeast time.Duration) bool {
-	f := g.fence.Load()
-	if f == nil || f.since.IsZero() || !g.isFenced(&proxy.Request{Stream: stream}) {
-		return false
-	}
+	deadline := time.Now().Add(-atLeast)
 
-	return time.Since(cmp.Or(f.seenAt[g.shows.Latest(stream).ID], f.since)) > atLeast
+	return g.lastOnAir(stream).Before(deadline)
 }
 
 // awaitPassage lets a viewer wait a little, because the encoder or the other peers may be about to come back.

@@ -33,6 +33,8 @@ type cutOffPeer struct {
 	publisher  atomic.Pointer[string] // at the origin; nil: its API fails
 	router     *routing.Router
 	shows      *show.Register
+	group      *group.Group
+	lease      lb.Lease // of the encoder
 }
 
 func (p *cutOffPeer) Decisive() error {
@@ -54,12 +56,23 @@ func (p *cutOffPeer) list(context.Context, lb.Origin) (map[lb.Stream]string, err
 func startCutOffPeer(t *testing.T, config routing.Config) *cutOffPeer {
 	t.Helper()
 
+	p := newCutOffPeer(t, config)
+	go p.router.Run(t.Context()) //nolint:errcheck // it returns nil
+	time.Sleep(time.Minute)
+
+	return p
+}
+
+func newCutOffPeer(t *testing.T, config routing.Config) *cutOffPeer {
+	t.Helper()
+
 	p := &cutOffPeer{Balancer: local.New(local.Config{Peer: "p", TTL: time.Hour, Probe: alwaysUp})}
 	t.Cleanup(func() { _ = p.Close() })
 	p.publisher.Store(new("first"))
 
 	_ = p.Register(t.Context(), lb.Registration{Origin: routertest.StaticOrigin("x", "127.0.0.1:1", "")})
-	if _, err := p.Acquire(t.Context(), lb.Want{Stream: stream, Protocol: lb.RTMP, Publish: true}); err != nil {
+	lease, err := p.Acquire(t.Context(), lb.Want{Stream: stream, Protocol: lb.RTMP, Publish: true})
+	if err != nil {
 		t.Fatal(err)
 	}
 
@@ -71,9 +84,9 @@ func startCutOffPeer(t *testing.T, config routing.Config) *cutOffPeer {
 	config.PublishersAt = p.list
 
 	p.shows = config.Shows
+	p.group = config.Group
+	p.lease = lease
 	p.router = routing.New(p, config)
-	go p.router.Run(t.Context()) //nolint:errcheck // it returns nil
-	time.Sleep(time.Minute)
 
 	return p
 }
@@ -111,6 +124,7 @@ func TestCutOffPeerServesOnlyTheShowThatItKnows(t *testing.T) {
 			}
 
 			p.hasLostLog.Store(false)
+			time.Sleep(time.Minute) // no other peer can tell that the log is current
 			if _, err := p.open(t, false); err != nil {
 				t.Errorf("%s: with the log back: %v", name, err)
 			}

@@ -185,6 +185,7 @@ func (r *Router) open(ctx context.Context, s *session) error {
 	s.SetPermit(admitted.permit(&s.Request))
 	s.hooked = admitted.hookedStreams
 
+	r.gate.awaitFirstContact(ctx, &s.Request)
 	s.contested = s.Request.Publish && r.gate.isPublished(s.Request.Stream)
 	mayBeginShow := r.mayBeginShow(s)
 	if mayBeginShow {

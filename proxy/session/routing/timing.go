@@ -50,4 +50,6 @@ const (
 	fenceTimeout  = 700 * time.Millisecond // for the other peers and the origins
 	// fenceDelay is how long a peer or an origin may be silent. The encoder of the next show waits for longer.
 	fenceDelay = 2 * time.Second
+	// staleLogTime is how long the log may still name a dead publisher after an outage. One leader needs 9 s.
+	staleLogTime = 30 * time.Second
 )

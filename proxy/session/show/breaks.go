@@ -52,8 +52,8 @@ func (r *Register) stateOf(key string) state {
 	return s
 }
 
-func (s state) next(p phase, encoder string) row {
-	since := max(time.Now().UnixMilli(), s.since+1) // another peer's clock may be ahead
+func (s state) next(p phase, encoder string, at time.Time) row {
+	since := max(at.UnixMilli(), s.since+1) // another peer's clock may be ahead
 
 	return row{Key: s.key, Value: fmt.Sprintf("%d %s %s %s", since, s.show, p, encoder)}
 }
@@ -80,13 +80,13 @@ func (r *Register) BreakFor(stream lb.Stream, encoder string) time.Duration {
 }
 
 // noteBreak notes that a guarded stream has lost its publisher. Each peer calls it, and one of their writes succeeds.
-func (r *Register) noteBreak(ctx context.Context, key string) {
+func (r *Register) noteBreak(ctx context.Context, key string, at time.Time) {
 	s := r.stateOf(key)
 	if s.phase != onAir && s.phase != free {
 		return
 	}
 
-	left := s.next(inBreak, s.encoder)
+	left := s.next(inBreak, s.encoder, at)
 	last, _ := r.store.Tables().Get(table, s.key)
 	r.hear(left)
 
@@ -102,9 +102,7 @@ func (r *Register) Close(ctx context.Context, stream lb.Stream) error {
 	// A peer that hears of the encoder's end first writes a break. That must not be the newer row.
 	const clockError = 5 * time.Second
 
-	s := r.stateOf(keyOf(stream))
-	s.since = max(s.since, time.Now().Add(clockError).UnixMilli())
-	ended := s.next(closed, "")
+	ended := r.stateOf(keyOf(stream)).next(closed, "", time.Now().Add(clockError))
 
 	r.hear(ended)
 	r.tellOthers(ctx, ended)

@@ -170,7 +170,7 @@ func (r *Register) Begin(ctx context.Context, stream lb.Stream, encoder string) 
 	}
 
 	if isGuarded && was.awaits(encoder, time.Duration(r.longestBreak.Load())) {
-		r.set(ctx, was.next(onAir, encoder))
+		r.set(ctx, was.next(onAir, encoder, time.Now()))
 		return ""
 	}
 
@@ -189,23 +189,23 @@ func (r *Register) Begin(ctx context.Context, stream lb.Stream, encoder string) 
 	r.set(ctx, next)
 
 	if !isGuarded {
-		r.setLater(ctx, r.stateOf(next.Key).next(free, encoder))
+		r.setLater(ctx, r.stateOf(next.Key).next(free, encoder, time.Now()))
 	} else if r.longestBreak.Load() > 0 || was.phase != "" {
-		r.setLater(ctx, r.stateOf(next.Key).next(onAir, encoder))
+		r.setLater(ctx, r.stateOf(next.Key).next(onAir, encoder, time.Now()))
 	}
 
 	return showOf(next.Key, next.Value).ID
 }
 
-// End notes that a stream has lost its publisher. So a show without an identity is over too, and a long one is
+// End notes that a stream has lost its publisher at some time. So a show without an identity is over too, and a long one is
 // remembered for as long as a short one. Each peer calls it. It does not block.
-func (r *Register) End(ctx context.Context, stream lb.Stream) {
+func (r *Register) End(ctx context.Context, stream lb.Stream, at time.Time) {
 	if r == nil || !r.guard.IsGuarded(stream) {
 		return
 	}
 
 	key := keyOf(stream)
-	r.noteBreak(ctx, key)
+	r.noteBreak(ctx, key, at)
 
 	tables := r.store.Tables()
 	last, isKnown := tables.Get(table, key)
