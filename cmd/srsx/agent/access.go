@@ -43,6 +43,6 @@ func (a *agent) evictElsewhere(ctx context.Context, stream lb.Stream, newcomer s
 }
 
 func (a *agent) isPublished(s lb.Stream) bool {
-	placement, _, _ := a.balancer.Lookup(s)
+	placement, _, _ := a.router.Balancer().Lookup(s)
 	return placement.Publishing
 }
