@@ -342,6 +342,21 @@ func TestWindowOutlivesADrain(t *testing.T) {
 	})
 }
 
+// A player that changes renditions has nothing to show while it waits.
+func TestFirstViewerDoesNotWaitForAPlaylistThatHasGrownSinceTheMove(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		withFleet(t, func(f *fleet) {
+			f.move(lb.StreamReplaced, "cam", "a", "b")
+			time.Sleep(time.Minute)
+			f.move(lb.StreamReplaced, "cam", "b", "a")
+			time.Sleep(7 * time.Second)
+
+			f.peer("cam", "/stale").require(a, playlist("a", 0, 9), "")
+			f.peer("cam", "").requireStart(a, playlist("a", 0, 3), "0 ")
+		})
+	})
+}
+
 func TestFirstViewerGetsNothingOfAnEarlierVisit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		withFleet(t, func(f *fleet) {

@@ -128,7 +128,11 @@ func (p *playlist) firstSince(at time.Time, fresh *view, all []move) (first int,
 			p.firstLook = fresh.next()
 		}
 
-		return fresh.lastMarked(), p.firstLook != fresh.next()
+		first = fresh.lastMarked()
+		listed := durationOf(fresh.between(first, fresh.next()))
+		hasGrownSince := elapsed > 3*fresh.pace() && (elapsed-listed).Abs() < 2*fresh.pace()
+
+		return first, hasGrownSince || p.firstLook != fresh.next()
 	}
 
 	for _, s := range slices.Backward(fresh.between(byTime-3, byTime+4)) {
