@@ -49,6 +49,7 @@ type probed struct {
 		PTS    float64 `json:"pts_time,string"`
 		DTS    float64 `json:"dts_time,string"`
 		Size   int     `json:"size,string"`
+		Flags  string  `json:"flags"`   // with D, the edit list of an MP4 hides the packet
 		Offset string  `json:"pos"`     // only the first frame of a PES packet has one
 		From   string  `json:"pkt_pos"` // of a decoded frame: the Offset of its packet
 	} `json:"packets_and_frames"`
@@ -63,7 +64,7 @@ func decode(tb testing.TB, data []byte) media {
 	}
 	input := []string{"-v", "quiet", "-threads", "1", "-analyzeduration", "30M", "-probesize", "30M", "-i", file}
 	list := run(tb, "ffprobe", input, "-of json=compact=1 -show_entries "+
-		"stream=index,codec_type,codec_name:packet=stream_index,pts_time,dts_time,size,pos:frame=stream_index,pts_time,pkt_pos")
+		"stream=index,codec_type,codec_name:packet=stream_index,pts_time,dts_time,size,pos,flags:frame=stream_index,pts_time,pkt_pos")
 	var p probed
 	if err := json.Unmarshal(list, &p); err != nil {
 		tb.Fatalf("read the output of ffprobe: %v", err)
@@ -155,6 +156,7 @@ func (p *probed) track(kind string) (t track, index string, order []int) {
 		}
 	}
 	offset := 0
+	hasEnded := false                    // the edit list of SRS can end before the last B-frames
 	undecoded := make(map[float64][]int) // packets by PTS
 	for _, e := range p.Entries {
 		waiting := undecoded[e.PTS]
@@ -162,6 +164,8 @@ func (p *probed) track(kind string) (t track, index string, order []int) {
 
 		switch {
 		case e.Stream != stream:
+		case e.Type == "packet" && (hasEnded || (e.PTS > 0 && strings.Contains(e.Flags, "D"))):
+			hasEnded = true
 		case e.Type == "packet":
 			if n, err := strconv.Atoi(e.Offset); err == nil {
 				offset = n
