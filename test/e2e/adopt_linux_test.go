@@ -3,6 +3,7 @@
 package e2e
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -46,6 +47,16 @@ type serverKind struct {
 func TestAdoptedServersKeepTheirClients(t *testing.T) {
 	t.Parallel()
 
+	forEachServer(t, func(t *testing.T, program realorigin.Program, kind serverKind, clip string) {
+		t.Helper()
+		newAdoption(t, program, kind, clip).switchOver()
+	})
+}
+
+// forEachServer runs a subtest for each kind of configuration that an installed origin can have.
+func forEachServer(t *testing.T, test func(t *testing.T, program realorigin.Program, kind serverKind, clip string)) {
+	t.Helper()
+
 	programs, missing := realorigin.Find(t)
 	clip := tinyClip(t)
 	ran := false
@@ -59,7 +70,7 @@ func TestAdoptedServersKeepTheirClients(t *testing.T) {
 			ran = true
 			t.Run(program.Name+"/"+kind.name, func(t *testing.T) {
 				t.Parallel()
-				newAdoption(t, program, kind, clip).switchOver()
+				test(t, program, kind, clip)
 			})
 		}
 	}
@@ -85,6 +96,7 @@ type adoption struct {
 	program realorigin.Program
 	kind    serverKind
 	clip    string
+	adopter string // the binary that runs adopt; default: this release
 
 	lan            *netns.Network
 	hosts          map[string]*netns.Host
@@ -173,7 +185,7 @@ func (a *adoption) switchOver() {
 	alone.Kill()
 
 	// The second origin gets a copy, and the first one the printed changes.
-	adopt := "srsx adopt " + main + " " + a.kind.flags
+	adopt := cmp.Or(a.adopter, "srsx") + " adopt " + main + " " + a.kind.flags
 	entry := a.server.Shell(t, a.names.Replace(adopt+" -origin-ip SECOND -peers SERVER -copy "+a.second.Dir+"/copy"+a.ext+" 2>/dev/null | tail -n 1"))
 	a.server.Shell(t, adopt+" -o srsx.yaml >report; patch -d / -p1 <report")
 
