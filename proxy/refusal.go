@@ -37,6 +37,10 @@ var ErrLoginNeeded = fmt.Errorf("%w: %w", ErrRefused, Refusal{Status: http.Statu
 // the client, so the session fails over as after a crash.
 var ErrUpstreamStops = fmt.Errorf("%w: it is shutting down", ErrUnreachable)
 
+// ErrClosedUpstream is an [ErrUnreachable], with the same text, for a pull that the origin behind a proxy has closed.
+// That may be a crash, a refusal or a missing stream. Only the proxy can tell, so the edge reports no failure.
+var ErrClosedUpstream = fmt.Errorf("%w", ErrUnreachable)
+
 // IsShutdownPage reports whether an HTTP response is a peer's refusal with [ErrShutdown].
 func IsShutdownPage(status int, body []byte) bool {
 	return status == http.StatusServiceUnavailable && bytes.Contains(body, []byte(ErrShutdown.Error()))

@@ -129,7 +129,7 @@ func (f *feed) Next() (edge.Message, error) {
 		}
 		_, err = playStatus(&m)
 		if errors.Is(err, proxy.ErrUnreachable) {
-			err = proxy.ErrUnreachable // only a proxy's word for a close, which may be a refusal
+			err = proxy.ErrClosedUpstream
 		}
 		err = f.follow(err)
 		if err != nil {

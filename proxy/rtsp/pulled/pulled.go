@@ -64,7 +64,11 @@ func (s *Source) Open(ctx context.Context, session proxy.Session, r edge.Request
 
 	leftOut := strings.Join(viewer.LeftOut(), ", ")
 	mayLackPicture := !bytes.Contains(viewer.Description(), []byte("m=video")) // MediaMTX leaves out M-JPEG and VP8
-	if viewer.Description() == nil || ((mayLackPicture || leftOut != "") && s.CanRelay()) {
+	if (mayLackPicture || leftOut != "") && s.CanRelay() {
+		viewer.Close()
+		return nil, fmt.Errorf("%w from its pull, so it relays the player", errNoTrack)
+	}
+	if viewer.Description() == nil {
 		viewer.Close()
 		return nil, fmt.Errorf("%w (%s): %s", errNoTrack, leftOut, remedy)
 	}

@@ -51,6 +51,7 @@ func TestOnlyFaultsOfTheServiceCount(t *testing.T) {
 		{"hls playing", proxy.ErrMoved, ""},
 		{"whep playing", proxy.ErrMoved, outcome.Moved},
 		{"pull playing", proxy.ErrUnreachable, ""},
+		{"pull", proxy.ErrClosedUpstream, ""},
 		{"flv playing", errors.Join(io.EOF, proxy.ErrOriginLost), outcome.OriginFailed},
 		{"flv playing", http1.ErrBadResponse, ""},
 		{"flv playing", proxy.ErrRevoked, ""},

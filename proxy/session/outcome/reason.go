@@ -82,6 +82,8 @@ func knownReason(err error) (reason Reason, isKnown bool) {
 		return Limit, true
 	case isAny(err, proxy.ErrRefused) && isAny(err, proxy.ErrUnreachable) && !isAny(err, proxy.ErrOriginLost):
 		return noFault, true // a healthy proxy has passed on a refusal, and has no other word for it
+	case isAny(err, proxy.ErrClosedUpstream) && !isAny(err, proxy.ErrOriginLost):
+		return noFault, true
 	case isAny(err, proxy.ErrUnreachable, proxy.ErrOriginLost, proxy.ErrNotServed):
 		return OriginFailed, true
 	case isAny(err, proxy.ErrMoved, proxy.ErrDrained, proxy.ErrRemoved):

@@ -57,7 +57,7 @@ func TestShowOutlastsTheRestartOfOnePeer(t *testing.T) {
 			Live: func() []group.Member { return []group.Member{{ID: "q", Name: "q", State: group.Alive}} },
 			AskPeer: func(_ context.Context, _ string, message []byte) ([]byte, error) {
 				time.Sleep(100 * time.Millisecond) // the encoder is faster
-				return other.group.Answer(message)
+				return other.group.Answer(message) //nolint:contextcheck // it is at another peer
 			},
 		})
 		p.boot(t)
