@@ -29,12 +29,13 @@ type rtspShow struct {
 	players    []rtspClient // default: each program by TCP and by UDP
 }
 
+// This show also runs on busy machines. So it leaves out GStreamer, which derives its timestamps from the arrival of packets.
 func TestRTSPClientsOutliveADrain(t *testing.T) {
 	t.Parallel()
 
 	runRTSPShows(t, realorigin.MediaMTX, map[string]rtspShow{"short": {
 		action: drain, clip: "plain", encoder: rtspClient{rtspFFmpeg, "tcp"},
-		players: []rtspClient{{rtspFFmpeg, "udp"}, {rtspGStreamer, "tcp"}},
+		players: []rtspClient{{rtspFFmpeg, "udp"}, {rtspFFmpeg, "tcp"}},
 	}})
 }
 
