@@ -72,6 +72,9 @@ func judgeOf(t *testing.T, clip *clips.Clip) *judge.Judge {
 	return known.(*judge.Judge) //nolint:errcheck // stored above
 }
 
+// misreadPicture is what SRS logs when it cuts a viewer of HTTP-TS; see the conditions in docs/reference/promises.md.
+const misreadPicture = "ts: on video : demux NALU : avc demux annexb"
+
 // faults judges all viewers. A track that the origin alone does not serve is not missed.
 func (p *performance) faults() (all []fault) {
 	log := p.originLog()
@@ -80,6 +83,11 @@ func (p *performance) faults() (all []fault) {
 		tracks := playedTracks(control.reports)
 		alone := p.experienceAlone(control, tracks)
 		aloneLimits := p.limits(control)
+		if by == ts && alone[noMedia] > 0 && strings.Contains(log, misreadPicture) { // it has lost the whole show
+			alone[lost] = p.ended.Sub(p.began).Seconds()
+			alone[pause] = alone[lost]
+		}
+
 		for _, v := range p.viewers {
 			if v.protocol != by {
 				continue
