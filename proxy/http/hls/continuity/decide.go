@@ -92,7 +92,11 @@ func (p *playlist) propose(r *Request, fresh *view, unseen *unseenMoves) (next n
 		next = unseen.replay(next, r, fresh)
 	case p.hasChanged(r, fresh):
 		first := p.firstOfRun(fresh.window, before, fresh.server)
-		next = p.restart(fresh, first, p.ending(before, p.leftRuns > p.Run))
+		if p.isOnlyRecorded() {
+			next.Next = max(p.Next, p.Forecast.limit(time.Now()))
+		}
+
+		next = next.restart(fresh, first, p.ending(before, p.leftRuns > p.Run))
 		if p.arrival.Origin == next.Origin && p.arrival.Sequence == first {
 			next.FirstDuration = p.arrival.Duration
 		}
@@ -106,6 +110,11 @@ func (p *playlist) propose(r *Request, fresh *view, unseen *unseenMoves) (next n
 	}
 
 	return p.withMarks(next, r, fresh)
+}
+
+// isOnlyRecorded reports whether no living peer has served the present run. A dead one may have used further numbers.
+func (p *playlist) isOnlyRecorded() bool {
+	return p.seen.Before(p.Began) && p.Next == p.recorded.own.Next
 }
 
 // withMarks adds none while a peer of an older release serves the playlist too. That would not list them.

@@ -357,6 +357,27 @@ func TestFirstViewerDoesNotWaitForAPlaylistThatHasGrownSinceTheMove(t *testing.T
 	})
 }
 
+func TestNumbersOutliveAPeerThatEndsJustAfterAMove(t *testing.T) {
+	for _, last := range []int{1, 4} {
+		synctest.Test(t, func(t *testing.T) {
+			withFleet(t, func(f *fleet) {
+				dead := f.peer("cam", "")
+				dead.get(a, playlist("a", 7, 10))
+				f.move(lb.StreamReplaced, "cam", "a", "b")
+				for n := range last {
+					dead.requireEnd(b, playlist("b", 0, n+1), 10+n, 1)
+					time.Sleep(2 * time.Second)
+				}
+
+				got := f.peer("cam", "").get(fingerprint.Full{'c'}, playlist("c", 0, 1))
+				if m3u8.Parse(got).First < 10+last {
+					t.Errorf("after segment %d, the next peer lists\n%s", 9+last, got)
+				}
+			})
+		})
+	}
+}
+
 func TestFirstViewerGetsNothingOfAnEarlierVisit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		withFleet(t, func(f *fleet) {
