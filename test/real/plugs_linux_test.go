@@ -44,7 +44,8 @@ func (r *rack) showThrough(h *rackHost, path, row string, fail func(*rackHost)) 
 	front := []server{{Ports: peertest.PortsAt(sharedHost{}), name: sharedAddress, kind: realorigin.SRS, path: path}}
 	bySRT := &encoder{client: client{servers: slices.Clone(front)}, protocol: srt, clip: clip} // SRS plays by SRT only what comes by SRT
 	bySRT.servers[0].path += "-srt"
-	p := &performance{t: t, encoder: &encoder{client: client{servers: front}, protocol: rtmp, clip: clip}}
+	s := &show{origin: realorigin.Program{Kind: realorigin.SRS}}
+	p := &performance{show: s, t: t, encoder: &encoder{client: client{servers: front}, protocol: rtmp, clip: clip}}
 
 	ctx, cancel := context.WithCancel(t.Context())
 	ctx = withSeat(ctx, impatientHost{r.clients}, line{})

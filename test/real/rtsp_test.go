@@ -221,6 +221,10 @@ func (p *rtspPerformance) requirePromises() {
 
 	for _, v := range p.viewers {
 		limits := p.limits(v)
+		if *isBusy { // MediaMTX aligns the tracks of an RTSP encoder by their arrival
+			delete(limits, drift)
+		}
+
 		v.protocol = "RTSP"
 		p.watch(v)
 
