@@ -266,15 +266,21 @@ func (c *client) start(ctx context.Context) (answer, error) {
 }
 
 // translateInfo returns the origin's RTP-Info with the player's URLs. It aligns the tracks until the first sender reports.
+// The first player at MediaMTX may get values for only one track. It is better off without, or that track is 0.1 s late.
 func (c *client) translateInfo(info string) (header []string) {
 	var entries []string
 
 	for entry := range strings.SplitSeq(info, ",") {
 		values := rtspwire.Parameters(entry)
 		index := c.origin.media.trackAt(values["url"])
+		if index < 0 || !c.routes[2*index].isSetUp() {
+			continue
+		}
 
-		if index >= 0 && c.routes[2*index].isSetUp() && values["seq"] != "" && values["rtptime"] != "" {
+		if values["seq"] != "" && values["rtptime"] != "" {
 			entries = append(entries, "url="+c.base+controlOf(index)+";seq="+values["seq"]+";rtptime="+values["rtptime"])
+		} else if c.origin.media.tracks[index].kind != "application" {
+			return nil
 		}
 	}
 

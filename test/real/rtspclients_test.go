@@ -108,11 +108,6 @@ func (p *rtspPerformance) player(c rtspClient, url string, v *viewer) func(conte
 		line = "gst-launch-1.0 -q rtspsrc name=in latency=500 protocols=%s location=%s matroskamux streamable=true name=out ! fdsink sync=false async=false" +
 			" in. ! application/x-rtp,media=audio ! parsebin ! aacparse" + toMuxer +
 			fmt.Sprintf(" in. ! rtp%sdepay ! %[1]sparse config-interval=-1 ! video/x-%[1]s,stream-format=%s", codec, format) + toMuxer
-
-		// By UDP, it fits its clock to the arrival of batches, and can step back by 0.1 s in its first two seconds.
-		if c.transport == "udp" {
-			line = strings.Replace(line, "rtspsrc", "rtspsrc buffer-mode=none", 1)
-		}
 	}
 
 	recording := new(judge.Recording)
