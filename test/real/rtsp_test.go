@@ -221,10 +221,6 @@ func (p *rtspPerformance) requirePromises() {
 
 	for _, v := range p.viewers {
 		limits := p.limits(v)
-		if *isBusy { // MediaMTX aligns the tracks of an RTSP encoder by their arrival
-			delete(limits, drift)
-		}
-
 		v.protocol = "RTSP"
 		p.watch(v)
 
@@ -233,6 +229,9 @@ func (p *rtspPerformance) requirePromises() {
 		if len(tracks) < 2 {
 			got[noMedia] = 1
 		}
+		if p.isSettlingClock(v) {
+			limits[rewinds]++
+		}
 
 		for m, limit := range limits {
 			if got[m] > limit {
@@ -240,4 +239,15 @@ func (p *rtspPerformance) requirePromises() {
 			}
 		}
 	}
+}
+
+// isSettlingClock is a condition of docs/reference/promises.md. The other players get the same packets, and have no such step.
+func (p *rtspPerformance) isSettlingClock(v *viewer) bool {
+	const maxStep = 150 * time.Millisecond
+
+	isPulled := p.bothRoles || strings.HasPrefix(string(v.place), edgePeer)
+	isGStreamerByUDP := strings.HasSuffix(string(v.place), rtspClient{rtspGStreamer, "udp"}.String())
+	isLarge := func(r judge.Report) bool { return max(r.Picture.Back, r.Sound.Back) > maxStep }
+
+	return isPulled && isGStreamerByUDP && !slices.ContainsFunc(v.reports, isLarge)
 }
