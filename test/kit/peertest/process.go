@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"srsx/test/kit/proxytest"
+	"srsx/test/kit/waittest"
 )
 
 // Process is a program that runs until the test ends at the latest.
@@ -98,11 +99,16 @@ func (p *Process) PID() int { return p.cmd.Process.Pid }
 // Done is closed when the program has ended.
 func (p *Process) Done() <-chan struct{} { return p.done }
 
-// Signal sends s to the program alone.
+// Signal sends s to the program alone. After SIGSTOP, it returns only when the program stands still: on a busy
+// machine, the other threads go on answering until the one that got the signal has its turn.
 func (p *Process) Signal(tb testing.TB, s os.Signal) {
 	tb.Helper()
 	if err := p.cmd.Process.Signal(s); err != nil {
 		tb.Fatalf("signal %s: %v", p.name, err)
+	}
+
+	if s == syscall.SIGSTOP {
+		waittest.Eventually(tb, p.name+" stands still", func() bool { return isStopped(p.PID()) })
 	}
 }
 
