@@ -19,24 +19,37 @@ import (
 // secondPictureWait bounds the time for which the first picture is held back.
 const secondPictureWait = 250 * time.Millisecond
 
+// alignmentPause is the time that a player by UDP gets to read the first packet of each track.
+const alignmentPause = 40 * time.Millisecond
+
 // feed is the [rtsp.Feed] of a viewer.
 type feed struct {
 	*edge.RTPViewer
 
 	isFFmpeg   bool
-	hasStarted bool // the first picture has gone out
+	byUDP      bool
+	hasStarted bool   // the first picture has gone out
+	rest       []byte // of the first batch; it follows after alignmentPause
 }
 
 // Start gives the cached GOP only to ffmpeg by TCP. By UDP, that burst would overflow the socket. GStreamer and MediaMTX
 // set their clocks by the arrival of packets, so it would take their sound out of step.
 func (f *feed) Start(byUDP bool, userAgent string) {
 	f.isFFmpeg = strings.HasPrefix(userAgent, "Lavf") || strings.HasPrefix(userAgent, "FFmpeg")
+	f.byUDP = byUDP
 	f.RTPViewer.Start(f.isFFmpeg && !byUDP)
 }
 
 // Next sends the first two pictures together, with the sound between them. A key frame often ends its batch, and
 // players would take the wait for the next batch for an offset of the sound.
 func (f *feed) Next(ctx context.Context) ([][]byte, error) {
+	if rest := f.rest; len(rest) > 0 {
+		f.rest = nil
+		time.Sleep(alignmentPause)
+
+		return [][]byte{rest}, nil
+	}
+
 	batch, err := f.RTPViewer.Next(ctx)
 	if err != nil || f.hasStarted {
 		return batch, err
@@ -58,8 +71,26 @@ func (f *feed) Next(ctx context.Context) ([][]byte, error) {
 	if !f.isFFmpeg || !f.HasBFrames() {
 		lead = nil
 	}
+	if f.byUDP {
+		held, f.rest = cutAfterFirstSound(held)
+	}
 
 	return [][]byte{lead, held}, nil
+}
+
+// cutAfterFirstSound keeps the tracks in step at MediaMTX, which pairs the first picture with the last sound that it
+// has read. By UDP each track has its own socket, so it might otherwise read all sound of the batch first.
+func cutAfterFirstSound(frames rtspwire.Frames) (first, rest []byte) {
+	const soundChannel = 2
+
+	for channel, packet := range frames.All {
+		first = rtspwire.AppendFrame(first, channel, packet)
+		if channel == soundChannel {
+			break
+		}
+	}
+
+	return first, frames[len(first):]
 }
 
 // leadIn returns the second picture of channel 0, numbered and dated to precede the first. It is nil without one.

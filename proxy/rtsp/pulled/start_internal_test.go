@@ -2,6 +2,7 @@ package pulled
 
 import (
 	"bytes"
+	"slices"
 	"testing"
 
 	"srsx/proxy/transport/rtspwire"
@@ -21,5 +22,19 @@ func TestLeadInIsTheSecondPictureBeforeTheFirst(t *testing.T) {
 	want := rtspwire.AppendFrame(nil, 0, rtsptest.Picture(-1, "second"))
 	if got, _ := leadIn(frames); !bytes.Equal(got, want) {
 		t.Errorf("got %q; want %q", got, want)
+	}
+}
+
+func TestFirstDatagramsEndWithOneFrameOfSound(t *testing.T) {
+	picture := rtspwire.AppendFrame(nil, 0, rtsptest.Picture(0, "key"))
+	sound := rtspwire.AppendFrame(nil, 2, rtsptest.Sound(0))
+
+	first, rest := cutAfterFirstSound(slices.Concat(picture, sound, sound, picture))
+	if !bytes.Equal(first, slices.Concat(picture, sound)) || !bytes.Equal(rest, slices.Concat(sound, picture)) {
+		t.Errorf("got %q, and then %q", first, rest)
+	}
+
+	if _, rest = cutAfterFirstSound(slices.Concat(picture, picture)); len(rest) > 0 {
+		t.Errorf("a stream without sound waits with %q", rest)
 	}
 }
