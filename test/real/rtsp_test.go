@@ -178,7 +178,7 @@ func (p *rtspPerformance) perform(s rtspShow) {
 		}
 	}
 
-	var recordings []*judge.Recording // a MediaMTX has none before its end
+	recordings := make(map[place]*judge.Recording) // a MediaMTX has none before its end
 	places := []string{p.startingAt(viewersPeer)[0].name, edgePeer}
 	for _, at := range places {
 		for _, c := range s.players {
@@ -187,14 +187,14 @@ func (p *rtspPerformance) perform(s rtspShow) {
 
 			run := p.player(c, p.url(at), v)
 			if v.connections != nil {
-				recordings = append(recordings, v.connections[0].recording)
+				recordings[v.place] = v.connections[0].recording
 			}
 			start(run)
 		}
 	}
 
-	for _, r := range recordings {
-		p.await("each player has media", func() bool { return r.Size() > 0 })
+	for player, r := range recordings {
+		p.await("media at "+string(player), func() bool { return r.Size() > 0 })
 	}
 	p.pass(2 * p.gop())
 

@@ -105,8 +105,9 @@ func (p *rtspPerformance) player(c rtspClient, url string, v *viewer) func(conte
 		}
 
 		// The muxer for MPEG-TS of GStreamer 1.22 at times loses a track, also without srsx.
+		// So does gst-launch if a link from rtspsrc has caps: two threads then race to insert a filter.
 		line = "gst-launch-1.0 -q rtspsrc name=in latency=500 protocols=%s location=%s matroskamux streamable=true name=out ! fdsink sync=false async=false" +
-			" in. ! application/x-rtp,media=audio ! parsebin ! aacparse" + toMuxer +
+			" in. ! capsfilter caps=application/x-rtp,media=audio ! parsebin ! aacparse" + toMuxer +
 			fmt.Sprintf(" in. ! rtp%sdepay ! %[1]sparse config-interval=-1 ! video/x-%[1]s,stream-format=%s", codec, format) + toMuxer
 	}
 
