@@ -304,7 +304,7 @@ func (c *check) isReconnect(proof string, late time.Duration) bool {
 	if late <= c.grace {
 		return c.guard.visits.left(key) > 0
 	}
-	return c.guard.hasVisit(key)
+	return c.guard.hasVisit(key) || c.guard.hasMissedVisit(key)
 }
 
 // hasShowBegunWithin reports whether a viewer asks for a show that is younger than age.

@@ -82,11 +82,23 @@ func (g *Guard) hasVisit(key visit) bool {
 		return false
 	}
 
+	keepers := keepersOf(points, key)
+
+	return g.askForVisit(g.peers.Group.Only(keepers[:]...), key)
+}
+
+// hasMissedVisit is hasVisit for one that a small cluster may have announced before this peer started.
+func (g *Guard) hasMissedVisit(key visit) bool {
+	isYoung := time.Since(g.started) < 2*g.policy.Load().reconnect
+
+	return isYoung && g.points() == nil && g.askForVisit(g.peers.Group.Others(), key)
+}
+
+func (g *Guard) askForVisit(peers group.Peers, key visit) bool {
 	ctx, cancel := context.WithTimeout(context.Background(), lookupTimeout)
 	defer cancel()
 
-	keepers := keepersOf(points, key)
-	for reply := range callFindVisit.AskEach(ctx, g.peers.Group.Only(keepers[:]...), key) {
+	for reply := range callFindVisit.AskEach(ctx, peers, key) {
 		g.hearVisits(reply.Answer)
 		if g.visits.left(key) > 0 {
 			return true

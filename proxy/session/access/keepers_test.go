@@ -98,3 +98,15 @@ func TestViewersReconnectInALargeClusterAfterTwoPeersHang(t *testing.T) {
 		expect(t, f.guards["peer3"], play(address, viewer(0)), "expired")
 	})
 }
+
+func TestViewerReconnectsAtAPeerThatHasJustStarted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(3)
+		f.hung.Store("peer1", true)
+		address := f.admit(t, 1)
+		f.hung.Clear()
+
+		expect(t, f.guards["peer1"], play(address, viewer(0)), "")
+		expect(t, f.guards["peer1"], play(address, viewer(1)), "expired")
+	})
+}
