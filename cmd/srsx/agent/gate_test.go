@@ -2,8 +2,6 @@ package agent_test
 
 import (
 	"context"
-	"crypto/hmac"
-	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"flag"
@@ -186,11 +184,7 @@ func (v *venue) pass(valid time.Duration) string {
 		v.playKeys = append(v.playKeys, v.newKey("-play", "-for", valid.String()))
 		return "key=" + v.playKeys[len(v.playKeys)-1]
 	case byTickets:
-		expires := time.Now().Add(valid).Unix()
-		mac := hmac.New(sha256.New, []byte(ticketSecret))
-		_, _ = fmt.Fprintf(mac, "play:%d:/live/room", expires)
-
-		return fmt.Sprintf("expires=%d&sign=%x", expires, mac.Sum(nil))
+		return ticketFor("live/room", time.Now().Add(valid))
 	default:
 		token := fmt.Sprint("token=t", v.random.Int())
 		v.tokens.Store(token, false)

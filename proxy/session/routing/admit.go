@@ -89,7 +89,7 @@ func (g *gate) decide(ctx context.Context, id uint64, req proxy.Request) (p verd
 	}
 	if err == nil && g.remote != nil && req.Permit == nil && !req.Publish {
 		at = cmp.Or(g.remoteShow(ctx, req.Stream), at)
-		err = checkExpiry(grant, at.ID)
+		err = at.ID.CheckExpiry(grant)
 	}
 
 	req.Show = at.String()

@@ -190,6 +190,10 @@ func (r *Router) EndShow(ctx context.Context, stream lb.Stream) (hadEncoder bool
 		return false, gaps, fmt.Errorf("%w: this peer knows no show of %s", lb.ErrNotFound, r.config.Access.RedactStream(stream).Short())
 	}
 
+	if placement, _, _ := r.Balancer().Lookup(stream); placement.Found() {
+		return false, gaps, fmt.Errorf("%w: this stream reaches its origin without srsx, so it has no shows; publish it to a peer", lb.ErrNotFound)
+	}
+
 	err = r.config.Shows.Close(ctx, stream)
 
 	ctx, cancel := context.WithTimeout(ctx, renewalTime)

@@ -3,7 +3,6 @@ package routing
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"net/netip"
 
 	"srsx/lb"
@@ -15,17 +14,6 @@ import (
 
 // An edge without a token has no link on which it could hear of a show. So it asks upstream for each new viewer of a
 // guarded stream, and before each pull. Upstream ends its pulls when a show begins.
-
-var errExpired = fmt.Errorf("%w: the key or address expired before this show began", proxy.ErrForbidden)
-
-// checkExpiry refuses what the rules may have taken for a reconnect.
-func checkExpiry(grant proxy.Grant, id show.ID) error {
-	if !grant.Until.IsZero() && grant.Until.Before(id.Began()) {
-		return errExpired
-	}
-
-	return nil
-}
 
 // remoteShow returns zero, except at such an edge for a stream that its rules guard.
 func (g *gate) remoteShow(ctx context.Context, stream lb.Stream) show.Show {

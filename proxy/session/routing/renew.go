@@ -110,7 +110,7 @@ func (r *Router) renew(ctx context.Context, viewer renewal) (err error) {
 		err = r.renewPull(ctx, viewer)
 	} else {
 		grant, err = r.checkAgain(ctx, viewer.Entry, viewer.aliases)
-		err = cmp.Or(err, checkExpiry(grant, viewer.show))
+		err = cmp.Or(err, viewer.show.CheckExpiry(grant))
 	}
 
 	if err == nil {

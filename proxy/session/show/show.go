@@ -7,9 +7,12 @@ package show
 
 import (
 	"cmp"
+	"fmt"
 	"strconv"
 	"strings"
 	"time"
+
+	"srsx/proxy"
 )
 
 // ID names a show: a digest of its stream, a dot, and the time of its start. It needs no escaping in a URL.
@@ -36,6 +39,17 @@ func (id ID) Began() time.Time {
 	}
 
 	return time.UnixMilli(start - width)
+}
+
+var errExpired = fmt.Errorf("%w: the key or address expired before this show began", proxy.ErrForbidden)
+
+// CheckExpiry refuses a viewer that the rules may have admitted only as a reconnect. The error wraps [proxy.ErrForbidden].
+func (id ID) CheckExpiry(grant proxy.Grant) error {
+	if !grant.Until.IsZero() && grant.Until.Before(id.Began()) {
+		return errExpired
+	}
+
+	return nil
 }
 
 func (id ID) key() string {

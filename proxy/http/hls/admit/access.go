@@ -162,7 +162,10 @@ func (r *Viewer) authorize(play proxy.Request) error {
 	return r.once(r.grantFor(play.Stream, kind), func() error {
 		permit, err := r.gate.Authorize(r.Context(), r.withClient(play))
 		r.permit = permit
-		r.wasAsked = r.wasAsked || (err == nil && play.Permit == nil && play.Stream == r.Stream)
+		if err == nil && play.Permit == nil && play.Stream == r.Stream {
+			r.asked = permit
+		}
+
 		return err
 	})
 }

@@ -16,7 +16,7 @@ import (
 // Guards reports whether a file needs permission, as one of its stream or of a rendition. It counts only if
 // [route.File.HasGuard] is true.
 func (g *Gate) Guards(stream lb.Stream, file *url.URL) bool {
-	return g.Audience(stream) != access.Everyone || g.Audience(g.SourceOf(stream, file)) != access.Everyone
+	return g.Audience(stream) != access.Everyone || g.Audience(g.ownerOf(stream, file)) != access.Everyone
 }
 
 // IsGuarded reports whether the file needs permission.
@@ -28,7 +28,7 @@ func (r *Viewer) isLocked() bool {
 	if rules == nil || !r.HasGuard {
 		return false
 	}
-	return rules.NeedsStreamKey(r.Stream) || rules.NeedsStreamKey(r.gate.SourceOf(r.Stream, r.URL))
+	return rules.NeedsStreamKey(r.Stream) || rules.NeedsStreamKey(r.gate.ownerOf(r.Stream, r.URL))
 }
 
 // revocable returns the request's stream key or preview, or "".
@@ -108,8 +108,8 @@ func (r *Viewer) checkLink() error {
 
 	check := func() error {
 		play := r.PlayRequest(r.Stream)
-		if source := r.gate.SourceOf(r.Stream, r.URL); source != r.Stream {
-			play.Forms = []lb.Stream{source} // a rendition may have a stricter rule than its master
+		if owner := r.gate.ownerOf(r.Stream, r.URL); owner != r.Stream {
+			play.Forms = []lb.Stream{owner} // a rendition may have a stricter rule than its master
 		}
 		return rules.CheckLink(play)
 	}

@@ -21,6 +21,29 @@ import (
 
 // SourceOf returns the stream whose origin has a file that a playlist of another stream links to.
 func (g *Gate) SourceOf(listedBy lb.Stream, file *url.URL) lb.Stream {
+	own := g.namedBy(listedBy, file)
+	if own == listedBy || g.Streams.IsPublished(own) || g.Streams.HasShow(own) {
+		return own
+	}
+	if pull := g.find(SessionKey{Stream: own, IsPull: true}); pull != nil && pull.Published.Load() {
+		return own // its encoder may be about to return
+	}
+
+	return listedBy
+}
+
+// ownerOf returns the stream whose guards also hold for such a file. For a playlist only the name counts: an origin
+// keeps it after the encoder has left, and an edge may not know what is published.
+func (g *Gate) ownerOf(listedBy lb.Stream, file *url.URL) lb.Stream {
+	if link.KindOf(file.Path) == link.Playlist {
+		return g.namedBy(listedBy, file)
+	}
+
+	return g.SourceOf(listedBy, file)
+}
+
+// namedBy returns the stream that such a file is named after. That need not exist.
+func (g *Gate) namedBy(listedBy lb.Stream, file *url.URL) lb.Stream {
 	isSegment := link.KindOf(file.Path) != link.Playlist
 	if link.IsOwnFile(listedBy, file.Path) || (isSegment && link.IsNamedAfter(listedBy, file.Path)) {
 		return listedBy
@@ -31,14 +54,7 @@ func (g *Gate) SourceOf(listedBy lb.Stream, file *url.URL) lb.Stream {
 		byName.Host = listedBy.VHost
 	}
 
-	own := g.Streams.StreamOf(&http1.Request{Request: byName})
-	if g.Streams.IsPublished(own) {
-		return own
-	}
-	if pull := g.find(SessionKey{Stream: own, IsPull: true}); pull != nil && pull.Published.Load() {
-		return own // its encoder may be about to return
-	}
-	return listedBy
+	return cmp.Or(g.Streams.StreamOf(&http1.Request{Request: byName}), listedBy)
 }
 
 // EnterPull joins or opens the shared upstream session of a stream. The limits of client apply if the

@@ -112,13 +112,14 @@ func (r *Viewer) checkListedSegment(of show.Show) error {
 }
 
 // IsNew reports whether the rules and hooks have admitted the viewer with this very request.
-func (r *Viewer) IsNew() bool { return r.wasAsked }
+func (r *Viewer) IsNew() bool { return r.asked != nil }
 
 // isViewerOf reports whether the viewer was admitted while a show was on air.
 func (r *Viewer) isViewerOf(of show.Show) bool {
 	hasLink := r.IsPlaylist && of.ID != "" && r.Hint.Show == of.ID && r.IsLinked()
+	isAdmittedNow := r.IsNew() && !of.IsOver && of.ID.CheckExpiry(r.asked.Grant()) == nil
 
-	return hasLink || (r.wasAsked && !of.IsOver) || r.hasGrant(r.showGrant(show.Show{ID: of.ID}))
+	return hasLink || isAdmittedNow || r.hasGrant(r.showGrant(show.Show{ID: of.ID}))
 }
 
 // showGrant holds for all files, but only for the same parameters: guests may share a session.
@@ -133,19 +134,27 @@ func (r *Viewer) showGrant(of show.Show) Grant {
 
 // admitTo authorizes the viewer as a new one, unless that was done for the show. One without an ID may be any.
 func (r *Viewer) admitTo(of show.Show) error {
-	if of.ID == "" || r.wasAsked || r.isViewerOf(of) || r.hasGrant(r.showGrant(of)) {
+	if of.ID == "" || r.isViewerOf(of) || r.hasGrant(r.showGrant(of)) {
 		return nil
 	}
 
-	play := r.PlayRequest(r.Stream)
-	play.Returns = false // that would stand for the hooks' earlier consent
+	if !r.IsNew() {
+		play := r.PlayRequest(r.Stream)
+		play.Returns = false // that would stand for the hooks' earlier consent
 
-	_, err := r.gate.Authorize(r.Context(), r.withClient(play))
+		permit, err := r.gate.Authorize(r.Context(), r.withClient(play))
+		if err != nil {
+			return notAdmittedError{err}
+		}
+
+		r.asked = permit
+	}
+
+	// The rules know only the shows of the viewer's own stream, which may be a master playlist.
+	err := of.ID.CheckExpiry(r.asked.Grant())
 	if err != nil {
 		return notAdmittedError{err}
 	}
-
-	r.wasAsked = true
 
 	return nil
 }

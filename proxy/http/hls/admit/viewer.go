@@ -21,7 +21,8 @@ type Viewer struct {
 	permit   *proxy.Permit
 	isPublic bool // the operator has declared its path public
 	isTimed  bool // the session's downloads count it
-	wasAsked bool // the rules and hooks have admitted this very request
+
+	asked *proxy.Permit // not nil if the rules and hooks have admitted this very request
 }
 
 // Permit returns nil until the request has passed Admit or CheckFile, unless nothing is guarded.
@@ -138,7 +139,11 @@ func (r *Viewer) open(ctx context.Context, play proxy.Request, slot *proxy.Slot)
 	opened, err := opener.Open(ctx, r.withClient(play))
 	isRefused := errors.Is(err, proxy.ErrForbidden) || errors.Is(err, proxy.ErrNoDecision)
 	if !isRefused || !r.hasGrant(r.grantFor(r.Stream, ByName)) {
-		r.wasAsked = play.Permit == nil && (err == nil || HasPassedRules(err))
+		r.asked = nil
+		if play.Permit == nil {
+			r.asked = permitOf(opened, err)
+		}
+
 		return opened, err
 	}
 
@@ -151,10 +156,18 @@ func (r *Viewer) open(ctx context.Context, play proxy.Request, slot *proxy.Slot)
 
 // HasPassedRules reports whether a session has failed to open only after its viewer was admitted. A peer that does
 // not know its rules yet also fails with an outage.
-func HasPassedRules(err error) bool {
-	opening, isOfOpen := errors.AsType[*proxy.OpenError](err)
+func HasPassedRules(err error) bool { return err != nil && permitOf(nil, err) != nil }
 
-	return isOfOpen && opening.Permit != nil
+// permitOf returns the permit in the results of [proxy.Opener], or nil.
+func permitOf(opened proxy.Session, err error) *proxy.Permit {
+	if err == nil {
+		return opened.Permit()
+	}
+	if opening, isOfOpen := errors.AsType[*proxy.OpenError](err); isOfOpen {
+		return opening.Permit
+	}
+
+	return nil
 }
 
 // withClient adds what the client says of itself.

@@ -30,7 +30,8 @@ func (s *Streams) LatestShow(of ShowRef) show.Show {
 	return latest
 }
 
-func (s *Streams) hasShow(stream lb.Stream) bool { return s.Shows.Latest(stream) != show.Show{} }
+// HasShow reports whether a show of a stream is known, even one that is over.
+func (s *Streams) HasShow(stream lb.Stream) bool { return s.Shows.Latest(stream) != show.Show{} }
 
 // TakeShow returns the show of a response, and removes [ShowField]. Call it after the response has arrived: the
 // next show may have begun during the request.
@@ -58,7 +59,7 @@ func (r *File) ShowRefOf(source lb.Stream) ShowRef {
 // another stream at this address.
 func (r *File) streamWithShows(source lb.Stream) lb.Stream {
 	s := r.streams
-	if s.Shows == nil || s.hasShow(source) {
+	if s.Shows == nil || s.HasShow(source) {
 		return source
 	}
 
@@ -68,7 +69,7 @@ func (r *File) streamWithShows(source lb.Stream) lb.Stream {
 		candidates = slices.Concat(candidates, play.Aliases, play.Forms, s.Namesakes(r.Stream), s.InOtherApps(r.Stream))
 	}
 
-	at := slices.IndexFunc(candidates, s.hasShow)
+	at := slices.IndexFunc(candidates, s.HasShow)
 	if at < 0 {
 		return source
 	}

@@ -67,7 +67,7 @@ func (r *File) cannotBeLive(named identify.Target) bool {
 
 	stream := s.ownerOfSegment(named)
 
-	return stream != named.Stream && s.hasShow(stream) && !s.hasShow(named.Stream)
+	return stream != named.Stream && s.HasShow(stream) && !s.HasShow(named.Stream)
 }
 
 // IsStored reports whether the gate must find the owner of the file, because it may outlast its stream.

@@ -1,0 +1,143 @@
+package agent_test
+
+import (
+	"crypto/hmac"
+	"crypto/sha256"
+	"fmt"
+	"io"
+	"net/http"
+	"path"
+	"strings"
+	"testing"
+	"time"
+
+	"srsx/test/kit/agenttest"
+	"srsx/test/kit/httpporttest"
+	"srsx/test/kit/origintest"
+	"srsx/test/kit/waittest"
+)
+
+// ladder has the master playlist live/all, which lists the stream live/low. As at SRS, the files outlast the encoder.
+type ladder struct {
+	*room
+}
+
+// atLadder runs a test at each kind of peer, with a rule that asks for tickets to the streams that match.
+func atLadder(t *testing.T, match string, test func(ladder)) {
+	t.Helper()
+
+	started := time.Now()
+	serve := func(w http.ResponseWriter, r *http.Request) {
+		const media = "#EXTM3U\n#EXT-X-TARGETDURATION:1\n#EXT-X-MEDIA-SEQUENCE:%d\n#EXTINF:0.1,\nlow-%[1]d.ts\n"
+
+		switch path.Base(r.URL.Path) {
+		case "all.m3u8":
+			_, _ = io.WriteString(w, "#EXTM3U\n#EXT-X-STREAM-INF:BANDWIDTH=1\n/live/low.m3u8\n")
+		case "low.m3u8":
+			_, _ = fmt.Fprintf(w, media, time.Since(started)/(100*time.Millisecond))
+		default:
+			http.NotFound(w, r)
+		}
+	}
+
+	for _, role := range []string{"proxy", "edge"} {
+		t.Run(role, func(t *testing.T) {
+			t.Parallel()
+
+			rules := fmt.Sprintf("access: {play: [{match: [%s], secrets: [%s]}, {allow: all}]}", match, ticketSecret)
+			p := agenttest.Start(t, agenttest.Options{Config: rules, Flags: []string{"-publisher-grace", "0"}, CheckTimeout: time.Minute})
+			p.StartOrigin(t, origintest.Config{Script: httpporttest.Answer(serve)})
+
+			l := ladder{&room{t: t, proxy: p, front: p, extraWait: waittest.Timeout}}
+			if role == "edge" {
+				l.front, _ = addEdge(t, p, "paris")
+				awaitEdges(t, p, 1)
+			}
+
+			test(l)
+		})
+	}
+}
+
+func ticketFor(stream string, until time.Time) string {
+	mac := hmac.New(sha256.New, []byte(ticketSecret))
+	_, _ = fmt.Fprintf(mac, "play:%d:/%s", until.Unix(), stream)
+
+	return fmt.Sprintf("expires=%d&sign=%x", until.Unix(), mac.Sum(nil))
+}
+
+// enter returns the link to the rendition, or "".
+func (l ladder) enter(query string) string {
+	status, master := l.get("", "/live/all.m3u8?"+query)
+	if status != http.StatusOK {
+		return ""
+	}
+
+	return httpporttest.LastLine(master)
+}
+
+func (l ladder) opens(link string) bool {
+	_, text := l.get("", link)
+
+	return strings.Contains(text, "#EXTINF")
+}
+
+// begin returns when a guest of the rendition gets the new show.
+func (l ladder) begin() {
+	l.proxy.Publish(l.t, "low")
+	waittest.Eventually(l.t, "the show plays", func() bool {
+		return l.opens("/live/low.m3u8?" + ticketFor("live/low", time.Now().Add(time.Hour)))
+	})
+}
+
+func (l ladder) end() {
+	runWithNotes(l.t, l.proxy, "stream", "end", "live/low", "-yes")
+	waittest.Eventually(l.t, "the show's end", func() bool { return !l.proxy.Placements(l.t)["__defaultVhost__/live/low"].Publishing })
+}
+
+func TestOpenMasterNeverOpensAGuardedRendition(t *testing.T) {
+	t.Parallel()
+	atLadder(t, "live/low", func(l ladder) {
+		var link string
+		waittest.Eventually(l.t, "the master", func() bool {
+			link = l.enter("")
+			return link != ""
+		})
+
+		for step, change := range []func(){func() {}, l.begin, l.end, l.begin} {
+			change()
+			if l.opens(link) || l.opens(l.enter("")) {
+				l.t.Errorf("after %d starts and ends, a stranger gets the rendition", step)
+			}
+		}
+	})
+}
+
+func TestTicketForAMasterHoldsForOneShow(t *testing.T) {
+	t.Parallel()
+	atLadder(t, "live/*", func(l ladder) {
+		l.begin()
+
+		var expiry time.Time
+		var link string
+		waittest.Eventually(l.t, "a guest gets in", func() bool {
+			expiry = time.Now().Add(2 * time.Second)
+			link = l.enter(ticketFor("live/all", expiry))
+
+			return l.opens(link)
+		})
+
+		waittest.Eventually(l.t, "the ticket expires", func() bool { return time.Now().After(expiry) })
+		if !l.opens(link) {
+			l.t.Error("the guest has lost its show")
+		}
+
+		l.end()
+		l.begin()
+		waittest.Eventually(l.t, "the next guest plays", func() bool { return l.opens(l.enter(ticketFor("live/all", time.Now().Add(time.Hour)))) })
+
+		if l.opens(link) || l.opens(l.enter(ticketFor("live/all", expiry))) {
+			l.t.Error("an expired ticket opens the next show")
+		}
+	})
+}
