@@ -3,7 +3,9 @@ package edge
 import (
 	"crypto/sha256"
 	"slices"
+	"strconv"
 	"strings"
+	"time"
 
 	"srsx/proxy/origin/kind"
 )
@@ -14,6 +16,9 @@ import (
 // An Authorization header or a parameter such as token may as well be meant for the edge's own rules and hooks,
 // and must then not cost a pull for each user. So it goes upstream only after the pull of all viewers has failed.
 // What is surely a login does not wait for that: by RTMP and SRT, an origin may take seconds to refuse.
+
+// tokenPeriod is how long a pull with a token takes new viewers. Only upstream knows when that token expires.
+const tokenPeriod = 10 * time.Second
 
 // attemptsOf returns the requests that go upstream for a viewer: first with what is surely a login, and then with
 // all that may be one. A configured query replaces the login in its parameters.
@@ -29,16 +34,33 @@ func (p *Pulls[S]) attemptsOf(req Request) (first, second Request) {
 		sure = possible
 	}
 
-	return p.withLogin(req, sure, ""), p.withLogin(req, possible, req.Authorization)
+	first = p.withLogin(req, sure, "")
+	second = p.withLogin(req, possible, req.Authorization)
+
+	if parametersOf(req.Query, upstream.TokenParameters) != "" || strings.HasPrefix(req.Authorization, "Bearer ") {
+		period := strconv.FormatInt(time.Now().Truncate(tokenPeriod).Unix(), 10)
+		if first.login == second.login {
+			first.login += period
+		}
+		second.login += period
+	}
+
+	return first, second
+}
+
+// parametersOf returns the part of a query that has these names.
+func parametersOf(query string, names []string) string {
+	pairs := slices.DeleteFunc(strings.Split(query, "&"), func(pair string) bool {
+		name, _, _ := strings.Cut(pair, "=")
+		return !slices.Contains(names, name)
+	})
+
+	return strings.Join(pairs, "&")
 }
 
 // withLogin returns a request whose login is a header and the parameters with these names.
 func (p *Pulls[S]) withLogin(req Request, names []string, authorization string) Request {
-	pairs := slices.DeleteFunc(strings.Split(req.Query, "&"), func(pair string) bool {
-		name, _, _ := strings.Cut(pair, "=")
-		return !slices.Contains(names, name)
-	})
-	login := strings.Join(pairs, "&")
+	login := parametersOf(req.Query, names)
 
 	if p.config.Query != ViewersQuery {
 		req.Query = p.config.Query + login

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"srsx/proxy"
 	"srsx/proxy/edge"
@@ -24,13 +25,21 @@ func (s lockedSource) Open(ctx context.Context, session proxy.Session, req edge.
 	return s.source.Open(ctx, session, req)
 }
 
-// watchAll starts an edge and joins viewers that stay. It returns their errors.
-func watchAll(t *testing.T, up *upstream, from edge.Source, dialect kind.Dialect, viewers ...edge.Request) (errs []error) {
+// startBefore starts an edge in front of an origin with a dialect.
+func startBefore(t *testing.T, up *upstream, from edge.Source, dialect kind.Dialect) *edge.Edge {
 	t.Helper()
 	e := edge.NewEdge(edge.Config{Opener: up, Source: from, Fleet: func() kind.Fleet { return kind.Fleet{Known: dialect} }})
 	var running sync.WaitGroup
 	running.Go(func() { _ = e.Run(t.Context()) })
 	t.Cleanup(running.Wait)
+
+	return e
+}
+
+// watchAll starts an edge and joins viewers that stay. It returns their errors.
+func watchAll(t *testing.T, up *upstream, from edge.Source, dialect kind.Dialect, viewers ...edge.Request) (errs []error) {
+	t.Helper()
+	e := startBefore(t, up, from, dialect)
 	for _, req := range viewers {
 		req.Stream = cam
 		w, err := e.Watch(t.Context(), proxy.UnguardedPermit(), req)
@@ -92,6 +101,36 @@ func TestTokenGoesUpstreamWhenTheOriginWantsIt(t *testing.T) {
 			want := []error{nil, c.refusal, c.refusal}
 			if _, pulls := up.count(); pulls != c.pulls || !slices.EqualFunc(errs, want, errors.Is) {
 				t.Errorf("%s: viewers got %v by %d pulls; want %v by %d", name, errs, pulls, want, c.pulls)
+			}
+		})
+	}
+}
+
+func TestUpstreamChecksTheTokenOfALaterViewerAgain(t *testing.T) {
+	for query, want := range map[string]int{"token=good": 1, "user=a&pass=good": 0} {
+		synctest.Test(t, func(t *testing.T) {
+			up := &upstream{alive: true, ends: make(map[string]int)}
+			e := startBefore(t, up, lockedSource{source{up}}, mediamtx.Kind{}.Dialect(kind.Identity{}))
+
+			join := func() (newPulls int) {
+				_, before := up.count()
+
+				w, err := e.Watch(t.Context(), proxy.UnguardedPermit(), edge.Request{Stream: cam, Query: query})
+				if err != nil {
+					t.Fatal(err)
+				}
+
+				t.Cleanup(w.Close)
+				_, after := up.count()
+
+				return after - before
+			}
+
+			join()
+			time.Sleep(11 * time.Second)
+
+			if pulls := join(); pulls != want {
+				t.Errorf("%s: %d new pulls; want %d", query, pulls, want)
 			}
 		})
 	}

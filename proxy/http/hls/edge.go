@@ -42,10 +42,10 @@ func (r *request) serveFromCache(w *http1.Writer) error {
 	}
 
 	var found lookup
-	if login := r.Header["Authorization"]; len(login) > 0 {
-		found = r.lookUpWithLogin(login[0])
+	if r.resource.mayHaveToken {
+		found = r.lookUpWithToken()
 	} else {
-		found = r.lookUpVariant()
+		found = r.lookUpByHeader()
 	}
 	defer found.item.Release()
 
@@ -95,7 +95,7 @@ func (r *request) sendCached(w *http1.Writer, found lookup) error {
 	w.Header.Add("Age", strconv.Itoa(int(time.Since(found.created)/time.Second)))
 	w.Header.Add("X-Cache", r.server.metrics.count(found))
 	r.RestrictCaching(&w.Header)
-	if r.resource.login != "" {
+	if r.resource.isPrivate() {
 		admit.MakePrivate(&w.Header)
 	}
 
@@ -197,7 +197,7 @@ func (r *request) noteBypass(response *http1.Response) {
 	r.server.metrics.bypasses.Inc()
 
 	response.Header.Set("X-Cache", "BYPASS")
-	if r.resource.login != "" && response.Status < http.StatusBadRequest {
+	if r.resource.isPrivate() && response.Status < http.StatusBadRequest {
 		admit.MakePrivate(&response.Header)
 	}
 }

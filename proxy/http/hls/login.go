@@ -17,14 +17,23 @@ import (
 // that was refused with that login.
 const maxLocked = 1 << 14 // playlists
 
+// lookUpByHeader is lookUp with the viewer's login, if it has one.
+func (r *request) lookUpByHeader() lookup {
+	if login := r.Header["Authorization"]; len(login) > 0 {
+		return r.lookUpWithLogin(login[0])
+	}
+
+	return r.lookUpVariant()
+}
+
 // lookUpWithLogin is lookUp for a viewer that has a login.
 func (r *request) lookUpWithLogin(login string) lookup {
 	locks := r.server.locks
-	folder := fetch.Digest(r.Stream.String(), r.resource.vhost, path.Dir(r.URL.Path))
+	folder := fetch.Digest(r.Stream.String(), r.resource.vhost, path.Dir(r.URL.Path), r.resource.token)
 	locked, known := locks.Get(folder)
 	if !known {
 		found := r.lookUpVariant()
-		if found.err != nil || found.status != http.StatusUnauthorized {
+		if found.err != nil || found.status != http.StatusUnauthorized || found.otherForm != "" {
 			return found
 		}
 

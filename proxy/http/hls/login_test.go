@@ -9,7 +9,11 @@ import (
 	"sync"
 	"testing"
 
+	"srsx/lb"
+	"srsx/proxy/http/httpstream"
 	"srsx/proxy/http/httpstream/wayback"
+	"srsx/proxy/origin/kind"
+	"srsx/proxy/origin/mediamtx"
 	"srsx/test/kit/httpporttest"
 	"srsx/test/kit/origintest"
 )
@@ -32,6 +36,9 @@ func (o *lockedOrigin) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	name := path.Base(r.URL.Path)
 	login := r.Header.Get("Authorization")
 	query := r.URL.Query()
+	if query.Has("ticket") {
+		login = "ticket=" + query.Get("ticket")
+	}
 	needsLogin := name == "index.m3u8" || !o.hasSessions
 	switch {
 	case o.hasSessions && needsLogin && !query.Has("cookieCheck"):
@@ -52,8 +59,11 @@ func (o *lockedOrigin) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		o.sessions[query.Get("session")] = true
 	}
 	suffix := ""
+	if query.Has("ticket") {
+		suffix = "?" + login
+	}
 	if o.hasSessions {
-		suffix = "?session=" + query.Get("session")
+		suffix = "?session=" + query.Get("session") + strings.Replace(suffix, "?", "&", 1)
 		w.Header().Set("Cache-Control", "private, no-cache")
 	}
 	o.served[name]++
@@ -61,7 +71,7 @@ func (o *lockedOrigin) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case "index.m3u8":
 		_, _ = io.WriteString(w, "#EXTM3U\n#EXT-X-STREAM-INF:BANDWIDTH=1\nvideo1_stream.m3u8"+suffix+"\n")
 	case "video1_stream.m3u8":
-		_, _ = io.WriteString(w, "#EXTM3U\n#EXT-X-TARGETDURATION:60\n#EXTINF:1,\nx_seg1.mp4"+suffix+"\n#EXTINF:1,\nx_seg2.mp4"+suffix+"\n")
+		_, _ = io.WriteString(w, "#EXTM3U\n#EXT-X-TARGETDURATION:60\n#EXTINF:1,\n0123456789ab_video1_seg1.mp4"+suffix+"\n#EXTINF:1,\n0123456789ab_video1_seg2.mp4"+suffix+"\n")
 	default:
 		_, _ = io.WriteString(w, name)
 	}
@@ -71,6 +81,19 @@ func (o *lockedOrigin) locked(f func()) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	f()
+}
+
+// asMediaMTX gives all origins that dialect.
+type asMediaMTX struct{}
+
+func (asMediaMTX) Of(lb.Origin) kind.Profile {
+	return kind.Profile{Known: true, Dialect: mediamtx.Kind{}.Dialect(kind.Identity{})}
+}
+
+func (m asMediaMTX) Fleet() kind.Fleet {
+	dialect := m.Of(lb.Origin{}).Dialect
+
+	return kind.Fleet{Known: dialect, Possible: dialect}
 }
 
 // atLockedEdge runs a test at an edge, with and without sessions and a proxy behind it.
@@ -90,7 +113,10 @@ func atLockedEdge(t *testing.T, logins []string, test func(*testing.T, *httpport
 			if strings.HasSuffix(name, "proxy") {
 				with.Upstream = httpporttest.StartWith(t, with)
 			}
-			with.Change = httpporttest.AsEdge
+			with.Change = func(c *httpstream.Config) {
+				httpporttest.AsEdge(c)
+				c.VHosts = c.VHosts.WithDialects(asMediaMTX{})
+			}
 			test(t, httpporttest.StartWith(t, with), o)
 		})
 	}
@@ -117,7 +143,7 @@ func playAs(t *testing.T, p *httpporttest.Peer, login string) []string {
 		if isPrivate := strings.Contains(response.Header.Get("Cache-Control"), "private"); isPrivate != (login != "") {
 			t.Errorf("%s as %q: %v; want it private only with a login", files[len(files)-1], login, response.Header)
 		}
-		if body == "x_seg1.mp4" {
+		if body == "0123456789ab_video1_seg1.mp4" {
 			return files
 		}
 		files = append(files, httpporttest.URIs(body)[0])
@@ -142,7 +168,7 @@ func TestViewerBackAtAProxyGetsASession(t *testing.T) {
 		}
 
 		_, body = getAs(t, p, "Basic a", httpporttest.URIs(body)[0])
-		if body != "x_seg1.mp4" {
+		if body != "0123456789ab_video1_seg1.mp4" {
 			t.Fatalf("the segment is %q", body)
 		}
 	}
@@ -177,7 +203,75 @@ func TestEachLoginIsCheckedAndSegmentsAreShared(t *testing.T) {
 		}
 		playAs(t, p, "Basic a")
 		o.locked(func() {
-			if n := o.served["x_seg1.mp4"]; n != 1 {
+			if n := o.served["0123456789ab_video1_seg1.mp4"]; n != 1 {
+				t.Errorf("the segment was fetched %d times; want once", n)
+			}
+		})
+	})
+}
+
+// followLinks returns the URIs that a viewer has fetched on its way to the first segment, and the last status.
+func followLinks(t *testing.T, p *httpporttest.Peer, uri string) (uris []string, status int) {
+	t.Helper()
+
+	for {
+		uris = append(uris, uri)
+		response, body := getAs(t, p, "", uri)
+		if response.StatusCode != http.StatusOK || body == "0123456789ab_video1_seg1.mp4" {
+			return uris, response.StatusCode
+		}
+
+		uri = httpporttest.URIs(body)[0]
+	}
+}
+
+func TestTokenOfOneViewerAdmitsNoOther(t *testing.T) {
+	t.Parallel()
+	atLockedEdge(t, []string{"ticket=a", "ticket=b"}, func(t *testing.T, p *httpporttest.Peer, o *lockedOrigin) {
+		t.Helper()
+		expect := func(uri string, want int) []string {
+			uris, status := followLinks(t, p, uri)
+			if status != want {
+				t.Fatalf("%s: status %d; want %d", uris, status, want)
+			}
+
+			return uris
+		}
+
+		_, ofA := getAs(t, p, "", expect("index.m3u8?ticket=a", http.StatusOK)[1])
+		_, ofB := getAs(t, p, "", expect("index.m3u8?ticket=b", http.StatusOK)[1])
+
+		for _, file := range []string{"index.m3u8", "video1_stream.m3u8", "0123456789ab_video1_seg1.mp4"} {
+			expect(file+"?ticket=a", http.StatusOK)
+			expect(file, http.StatusUnauthorized)
+			expect(file+"?ticket=wrong", http.StatusUnauthorized)
+		}
+
+		o.locked(func() {
+			delete(o.logins, "ticket=a")
+			clear(o.sessions)
+		})
+		if _, body := getAs(t, p, "", httpporttest.LastLine(ofB)); body != "0123456789ab_video1_seg2.mp4" {
+			t.Errorf("after the end of another's token: %q", body)
+		}
+		if _, body := getAs(t, p, "", httpporttest.LastLine(ofA)); body == "0123456789ab_video1_seg2.mp4" {
+			t.Error("a token that has ended gets the next segment")
+		}
+	})
+}
+
+func TestTokensThatUpstreamDoesNotNeedShareTheCache(t *testing.T) {
+	t.Parallel()
+	atLockedEdge(t, []string{""}, func(t *testing.T, p *httpporttest.Peer, o *lockedOrigin) {
+		t.Helper()
+		for _, ticket := range []string{"a", "b"} {
+			if uris, status := followLinks(t, p, "index.m3u8?ticket="+ticket); status != http.StatusOK {
+				t.Errorf("%s: status %d", uris, status)
+			}
+		}
+
+		o.locked(func() {
+			if n := o.served["0123456789ab_video1_seg1.mp4"]; n != 1 {
 				t.Errorf("the segment was fetched %d times; want once", n)
 			}
 		})
@@ -192,7 +286,7 @@ func TestEdgeOpensAnotherSessionAtTheOrigin(t *testing.T) {
 		_, playlist := getAs(t, p, "", files[1])
 		o.locked(func() { clear(o.sessions) })
 		for _, want := range []string{"MISS", "HIT"} {
-			if response, body := getAs(t, p, "", httpporttest.LastLine(playlist)); body != "x_seg2.mp4" || response.Header.Get("X-Cache") != want {
+			if response, body := getAs(t, p, "", httpporttest.LastLine(playlist)); body != "0123456789ab_video1_seg2.mp4" || response.Header.Get("X-Cache") != want {
 				t.Errorf("after the end of the session: %q, %v; want a %s", body, response.Header, want)
 			}
 		}

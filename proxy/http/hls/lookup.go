@@ -122,7 +122,7 @@ func (r *request) getShared() lookup {
 	res := r.resource
 	found := r.get(res.key, res.fill)
 	otherRefused := found.err == nil && found.status != http.StatusOK && found.otherForm == "" &&
-		found.viewerQuery != res.viewerQuery && r.server.config.UpstreamQuery == ""
+		found.viewerQuery != res.viewerQuery && r.server.config.UpstreamQuery == "" && !res.mayHaveToken
 	otherLimited := found.hit && (errors.Is(found.err, lb.ErrLimit) || errors.Is(found.err, proxy.ErrRefused))
 	otherDenied := res.login != "" && found.hit && found.err == nil && fetch.IsDenial(found.status)
 	if !otherRefused && !otherLimited && !otherDenied {

@@ -67,7 +67,7 @@ func (Kind) Dialect(id kind.Identity) kind.Dialect {
 		OnePartPaths: true, DottedNames: true, AnswersEarly: true, NoFLV: true,
 		Playlists: kind.InFolder, FolderFiles: kind.FileNames{folderFiles{}}, Sessions: sessions(),
 		LoginParameters: []string{"user", "pass", "u", "s", "jwt"},
-		TokenParameters: []string{"token"}, ChecksTokens: id.AuthMethod == "jwt",
+		TokenParameters: []string{"token", "jwt"}, ChecksTokens: id.AuthMethod == "jwt",
 		HTTPPages: true, WebRTCPages: true, PageQueries: true,
 		WHIP: "/{app}/{stream}/whip", WHEP: "/{app}/{stream}/whep",
 		Multitrack: true, DropsPlaylists: true, FragmentedHLS: id.HLSVariant != "mpegts",

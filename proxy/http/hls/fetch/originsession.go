@@ -14,7 +14,7 @@ import (
 // MediaMTX serves the files of a stream only within a session, which is valid at one origin and for one
 // address. A peer opens a new session when the origin refuses the old one.
 //
-//   - An edge keeps the sessions to itself, as it does SRS's hls_ctx: one for each folder and login.
+//   - An edge keeps the sessions to itself, as it does SRS's hls_ctx: one for each folder, login and token.
 //     Viewers never see the secret, so they share URIs and segments.
 //   - A proxy passes the viewer's secret on. After a move, or if another peer has opened the session, it
 //     puts the new secret in its place.

@@ -42,6 +42,7 @@ type Input struct {
 	HidesQuery bool
 	Run        string // at an edge; see [Hint.Run]
 	Query      string // at an edge: the one that upstream has answered
+	Token      string // at an edge: the query of the only viewers that get this text, for each link
 }
 
 // Viewer is the one viewer for which a playlist is rewritten.
@@ -63,7 +64,7 @@ type signer interface {
 
 // NewRewriter returns a rewriter for all viewers.
 func NewRewriter(in Input) *Rewriter {
-	return &Rewriter{in: in, signer: in.Key, upstream: variables{query: in.Query}}
+	return &Rewriter{ViewerQuery: in.Token, in: in, signer: in.Key, upstream: variables{query: in.Query}}
 }
 
 // SetViewer sets the viewer, the query that has its variables, and the tag for its links, which may be empty.
