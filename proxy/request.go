@@ -62,7 +62,7 @@ type Request struct {
 	File string
 	// IsSegment means that File is named as the segments of Stream are.
 	IsSegment bool
-	// Show is set for [Admission], which must not use its answer for another show.
+	// Show is set for [Admission] and for the link to a rendition. The answer must not be used for another show.
 	Show string
 	// Repeats tells [Admission] that it has admitted this client before, and must not answer from memory.
 	Repeats bool

@@ -51,7 +51,7 @@ func (c *Client) CheckLink(r proxy.Request) error {
 		return nil
 	}
 
-	key := digestOf(subjectOf(&r), r.Client.Addr(), access.CredentialsIn(r.Query), c.Protection(r.Stream))
+	key := digestOf(subjectOf(&r), r.Client.Addr(), access.CredentialsIn(r.Query), c.Protection(r.Stream), r.Show)
 	last, found := c.playlists.Get(key)
 	holds := found && c.Recheck(last.value) == nil
 	isAway := c.status.Load().conn == nil

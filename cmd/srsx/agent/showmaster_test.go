@@ -115,29 +115,40 @@ func TestOpenMasterNeverOpensAGuardedRendition(t *testing.T) {
 
 func TestTicketForAMasterHoldsForOneShow(t *testing.T) {
 	t.Parallel()
-	atLadder(t, "live/*", func(l ladder) {
-		l.begin()
+	atLadder(t, "live/*", func(l ladder) { l.sellTickets("live/all") })
+}
 
-		var expiry time.Time
-		var link string
-		waittest.Eventually(l.t, "a guest gets in", func() bool {
-			expiry = time.Now().Add(2 * time.Second)
-			link = l.enter(ticketFor("live/all", expiry))
+func TestTicketForARenditionOfAnOpenMasterHoldsForOneShow(t *testing.T) {
+	t.Parallel()
+	atLadder(t, "live/low", func(l ladder) { l.sellTickets("live/low") })
+}
 
-			return l.opens(link)
-		})
+// sellTickets has two shows, whose guests enter by the master with tickets for a stream.
+func (l ladder) sellTickets(stream string) {
+	l.begin()
+	if l.opens(l.enter(ticketFor(stream, time.Now().Add(-time.Minute)))) {
+		l.t.Error("a ticket opens the rendition, although it expired before its first use")
+	}
 
-		waittest.Eventually(l.t, "the ticket expires", func() bool { return time.Now().After(expiry) })
-		if !l.opens(link) {
-			l.t.Error("the guest has lost its show")
-		}
+	var expiry time.Time
+	var link string
+	waittest.Eventually(l.t, "a guest gets in", func() bool {
+		expiry = time.Now().Add(2 * time.Second)
+		link = l.enter(ticketFor(stream, expiry))
 
-		l.end()
-		l.begin()
-		waittest.Eventually(l.t, "the next guest plays", func() bool { return l.opens(l.enter(ticketFor("live/all", time.Now().Add(time.Hour)))) })
-
-		if l.opens(link) || l.opens(l.enter(ticketFor("live/all", expiry))) {
-			l.t.Error("an expired ticket opens the next show")
-		}
+		return l.opens(link)
 	})
+
+	waittest.Eventually(l.t, "the ticket expires", func() bool { return time.Now().After(expiry) })
+	if !l.opens(link) {
+		l.t.Error("the guest has lost its show")
+	}
+
+	l.end()
+	l.begin()
+	waittest.Eventually(l.t, "the next guest plays", func() bool { return l.opens(l.enter(ticketFor(stream, time.Now().Add(time.Hour)))) })
+
+	if l.opens(link) || l.opens(l.enter(ticketFor(stream, expiry))) {
+		l.t.Error("an expired ticket opens the next show")
+	}
 }

@@ -34,7 +34,8 @@ func TestFirstDatagramsEndWithOneFrameOfSound(t *testing.T) {
 		t.Errorf("got %q, and then %q", first, rest)
 	}
 
-	if _, rest = cutAfterFirstSound(slices.Concat(picture, picture)); len(rest) > 0 {
+	_, rest = cutAfterFirstSound(slices.Concat(picture, picture))
+	if len(rest) > 0 {
 		t.Errorf("a stream without sound waits with %q", rest)
 	}
 }

@@ -5,6 +5,7 @@ package access
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -15,6 +16,7 @@ import (
 	"srsx/lb/jobs"
 	"srsx/proxy"
 	"srsx/proxy/session/identify"
+	"srsx/proxy/session/show"
 	"srsx/proxy/session/streamkey"
 )
 
@@ -136,6 +138,7 @@ func (g *Guard) Explain(r proxy.Request) (proxy.Grant, error) {
 // CheckLink is [Guard.Check] for a playlist that another playlist links to. Its link alone is not
 // enough, because each playlist gives new links. But it shows that a peer has admitted the viewer,
 // which may since have paused or changed networks, so an expired address is valid for longer.
+// That does not hold for the guards of a rendition, which is the request's only form: its master has not asked those.
 func (g *Guard) CheckLink(r proxy.Request) error {
 	_, err := g.GrantLink(r)
 	if err != nil || g.peers.Upstream == nil {
@@ -147,7 +150,12 @@ func (g *Guard) CheckLink(r proxy.Request) error {
 
 // GrantLink is CheckLink by this peer's own rules, with the grant.
 func (g *Guard) GrantLink(r proxy.Request) (proxy.Grant, error) {
-	return g.decide(check{request: r, grace: linkGrace})
+	c := check{request: r, grace: linkGrace, linkedShow: show.Parse(r.Show).ID.Began()}
+	if len(r.Forms) > 0 && g.peers.ShowBegan != nil {
+		c.linkedShow = slices.MaxFunc([]time.Time{c.linkedShow, g.peers.ShowBegan(r.Forms[0])}, time.Time.Compare)
+	}
+
+	return g.decide(c)
 }
 
 const linkGrace = 6 * time.Hour

@@ -27,6 +27,8 @@ type check struct {
 	isDryRun bool
 	grant    proxy.Grant
 
+	linkedShow time.Time // when that of a linked playlist began, or zero
+
 	streamKey streamkey.Key // that the client shows, if keyErr is nil
 	keyErr    error
 }
@@ -88,6 +90,9 @@ func (c *check) applyRules() error {
 
 // allowOthers checks all streams besides its own that a plain request may reach.
 func (c *check) allowOthers(list *ruleList, ownRule *rule) error {
+	defer func(own time.Duration) { c.grace = own }(c.grace)
+	c.grace = 0 // see [Guard.CheckLink]
+
 	r := c.request
 	streams := []lb.Stream{c.own}
 	for _, alias := range append([]lb.Stream{r.Stream}, r.Aliases...) {
@@ -309,6 +314,10 @@ func (c *check) isReconnect(proof string, late time.Duration) bool {
 
 // hasShowBegunWithin reports whether a viewer asks for a show that is younger than age.
 func (c *check) hasShowBegunWithin(age time.Duration) bool {
+	if time.Since(c.linkedShow) < age {
+		return true
+	}
+
 	began := c.guard.peers.ShowBegan
 
 	return began != nil && !c.request.Publish && time.Since(began(c.request.Stream)) < age

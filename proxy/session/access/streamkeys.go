@@ -124,6 +124,8 @@ func (c *check) applyLocks() error {
 			return fmt.Errorf("access: %w", err)
 		}
 	}
+
+	c.grace = 0 // see [Guard.CheckLink]
 	for _, s := range slices.Concat([]lb.Stream{r.Stream}, r.Aliases, r.Forms) {
 		owner, locked := keys.Lock(identify.Canonical(s), r.Publish)
 		isChecked := isLocked && owner == ownLock

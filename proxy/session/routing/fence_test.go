@@ -200,3 +200,20 @@ func TestShowWithoutTheLogOutlastsARestart(t *testing.T) {
 		}
 	})
 }
+
+func TestStreamThatBypassesThePeersHasNoShowToEnd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newCutOffPeer(t, routing.Config{})
+		direct := lb.Stream{VHost: stream.VHost, App: stream.App, Name: "direct"}
+
+		err := p.Adopt(t.Context(), "x", direct)
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		_, _, err = p.router.EndShow(t.Context(), direct)
+		if !errors.Is(err, lb.ErrNotFound) {
+			t.Errorf("got %v; want a refusal", err)
+		}
+	})
+}

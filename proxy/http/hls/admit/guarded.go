@@ -8,6 +8,7 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/http/hls/link"
 	"srsx/proxy/session/access"
+	"srsx/proxy/session/show"
 )
 
 // The links of a guarded stream are the same for all viewers, so that caches share them, and cannot be
@@ -106,13 +107,7 @@ func (r *Viewer) checkLink() error {
 		return nil
 	}
 
-	check := func() error {
-		play := r.PlayRequest(r.Stream)
-		if owner := r.gate.ownerOf(r.Stream, r.URL); owner != r.Stream {
-			play.Forms = []lb.Stream{owner} // a rendition may have a stricter rule than its master
-		}
-		return rules.CheckLink(play)
-	}
+	check := func() error { return rules.CheckLink(r.linkRequest()) }
 
 	switch {
 	case isRevocable, r.isLocked():
@@ -122,4 +117,35 @@ func (r *Viewer) checkLink() error {
 	default:
 		return nil
 	}
+}
+
+// linkRequest also names the rendition, if the file is one. That may have a stricter rule than its master.
+func (r *Viewer) linkRequest() proxy.Request {
+	play := r.PlayRequest(r.Stream)
+	if owner := r.gate.ownerOf(r.Stream, r.URL); owner != r.Stream {
+		play.Forms = []lb.Stream{owner}
+	}
+
+	return play
+}
+
+// checkRendition applies the rules of a linked rendition again for each of its shows.
+func (r *Viewer) checkRendition(of show.ID) error {
+	if r.gate.Rules == nil || !r.Hinted || of == "" || link.IsOwnFile(r.Stream, r.URL.Path) {
+		return nil
+	}
+
+	grant := r.grantFor(r.Stream, ByLink)
+	grant.Show = of
+
+	return r.once(grant, func() error {
+		play := r.linkRequest()
+		if play.Forms == nil {
+			return nil
+		}
+
+		play.Show = string(of)
+
+		return r.gate.Rules.CheckLink(play)
+	})
 }

@@ -38,7 +38,12 @@ func (r *Viewer) CheckShow(of show.Show) error {
 		return r.checkNamedSegment(of)
 	}
 
-	err := r.admitTo(of)
+	err := r.checkRendition(of.ID)
+	if err != nil {
+		return notAdmittedError{err}
+	}
+
+	err = r.admitTo(of)
 	if err != nil || r.Session == nil {
 		return err
 	}
