@@ -2,6 +2,7 @@ package proxy
 
 import (
 	"context"
+	"net/http"
 	"time"
 
 	"srsx/proxy/apiview"
@@ -46,3 +47,6 @@ const (
 	ByPublic    = apiview.ByPublic
 	ByChannel   = apiview.ByChannel
 )
+
+// ErrTooEarly answers an HLS viewer that keeps its admission for a show which has not begun.
+var ErrTooEarly = Refusal{Status: http.StatusNotFound, Reason: "the stream is not published"}

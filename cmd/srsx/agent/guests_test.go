@@ -132,3 +132,18 @@ func TestWaitingViewerOfAnOpenVHostGetsNoGuardedShow(t *testing.T) {
 	p.Publish(t, "room")
 	waittest.Eventually(t, "the viewer is disconnected", func() bool { return len(p.Log.Lines("session ended", "next show")) == 1 })
 }
+
+func TestEdgeWithOnlyAHookWarnsThatItMissesShows(t *testing.T) {
+	t.Parallel()
+
+	const hook = "hooks: {on_play: [http://127.0.0.1:1/]}"
+
+	upstream := agenttest.Start(t, agenttest.Options{Config: hook, Flags: []string{withRTSP}})
+	edge := agenttest.Start(t, agenttest.Options{Config: hook, Flags: []string{"-role", "edge", "-upstream", upstreamAt(upstream)}})
+	warns := func(p *agenttest.Peer) bool { return len(p.Log.Lines("INSECURE", "next show")) > 0 }
+
+	waittest.Eventually(t, "the edge warns", func() bool { return warns(edge) })
+	if warns(upstream) {
+		t.Error("a proxy warns too")
+	}
+}

@@ -2,12 +2,16 @@ package agent_test
 
 import (
 	"crypto/hmac"
+	"crypto/rand"
 	"crypto/sha256"
 	"fmt"
 	"io"
 	"net/http"
+	"net/http/httptest"
 	"path"
+	"regexp"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -22,8 +26,13 @@ type ladder struct {
 	*room
 }
 
-// atLadder runs a test at each kind of peer, with a rule that asks for tickets to the streams that match.
-func atLadder(t *testing.T, match string, test func(ladder)) {
+// ticketsFor returns rules that ask for tickets to the streams that match.
+func ticketsFor(match string) string {
+	return fmt.Sprintf("access: {play: [{match: [%s], secrets: [%s]}, {allow: all}]}", match, ticketSecret)
+}
+
+// atLadder runs a test at a proxy and at an edge.
+func atLadder(t *testing.T, config string, test func(ladder)) {
 	t.Helper()
 
 	started := time.Now()
@@ -32,7 +41,12 @@ func atLadder(t *testing.T, match string, test func(ladder)) {
 
 		switch path.Base(r.URL.Path) {
 		case "all.m3u8":
-			_, _ = io.WriteString(w, "#EXTM3U\n#EXT-X-STREAM-INF:BANDWIDTH=1\n/live/low.m3u8\n")
+			next := "/live/low.m3u8"
+			if !r.URL.Query().Has("hls_ctx") {
+				next = "/live/all.m3u8?hls_ctx=c&" + r.URL.RawQuery
+			}
+
+			_, _ = io.WriteString(w, "#EXTM3U\n#EXT-X-STREAM-INF:BANDWIDTH=1\n"+next+"\n")
 		case "low.m3u8":
 			_, _ = fmt.Fprintf(w, media, time.Since(started)/(100*time.Millisecond))
 		default:
@@ -44,8 +58,7 @@ func atLadder(t *testing.T, match string, test func(ladder)) {
 		t.Run(role, func(t *testing.T) {
 			t.Parallel()
 
-			rules := fmt.Sprintf("access: {play: [{match: [%s], secrets: [%s]}, {allow: all}]}", match, ticketSecret)
-			p := agenttest.Start(t, agenttest.Options{Config: rules, Flags: []string{"-publisher-grace", "0"}, CheckTimeout: time.Minute})
+			p := agenttest.Start(t, agenttest.Options{Config: config, Flags: []string{"-publisher-grace", "0"}, CheckTimeout: time.Minute})
 			p.StartOrigin(t, origintest.Config{Script: httpporttest.Answer(serve)})
 
 			l := ladder{&room{t: t, proxy: p, front: p, extraWait: waittest.Timeout}}
@@ -69,6 +82,9 @@ func ticketFor(stream string, until time.Time) string {
 // enter returns the link to the rendition, or "".
 func (l ladder) enter(query string) string {
 	status, master := l.get("", "/live/all.m3u8?"+query)
+	if strings.Contains(master, "/live/all.m3u8") {
+		status, master = l.get("", httpporttest.LastLine(master))
+	}
 	if status != http.StatusOK {
 		return ""
 	}
@@ -97,7 +113,7 @@ func (l ladder) end() {
 
 func TestOpenMasterNeverOpensAGuardedRendition(t *testing.T) {
 	t.Parallel()
-	atLadder(t, "live/low", func(l ladder) {
+	atLadder(t, ticketsFor("live/low"), func(l ladder) {
 		var link string
 		waittest.Eventually(l.t, "the master", func() bool {
 			link = l.enter("")
@@ -115,12 +131,12 @@ func TestOpenMasterNeverOpensAGuardedRendition(t *testing.T) {
 
 func TestTicketForAMasterHoldsForOneShow(t *testing.T) {
 	t.Parallel()
-	atLadder(t, "live/*", func(l ladder) { l.sellTickets("live/all") })
+	atLadder(t, ticketsFor("live/*"), func(l ladder) { l.sellTickets("live/all") })
 }
 
 func TestTicketForARenditionOfAnOpenMasterHoldsForOneShow(t *testing.T) {
 	t.Parallel()
-	atLadder(t, "live/low", func(l ladder) { l.sellTickets("live/low") })
+	atLadder(t, ticketsFor("live/low"), func(l ladder) { l.sellTickets("live/low") })
 }
 
 // sellTickets has two shows, whose guests enter by the master with tickets for a stream.
@@ -151,4 +167,44 @@ func (l ladder) sellTickets(stream string) {
 	if l.opens(link) || l.opens(l.enter(ticketFor(stream, expiry))) {
 		l.t.Error("an expired ticket opens the next show")
 	}
+}
+
+func TestHooksYesToAMasterHoldsForOneShow(t *testing.T) {
+	t.Parallel()
+
+	var tokens sync.Map
+	hook := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		call, _ := io.ReadAll(r.Body)
+		_, isValid := tokens.Load(string(regexp.MustCompile(`token=\w+`).Find(call)))
+		if !isValid && !strings.Contains(string(call), "expires=") { // that is ladder.begin
+			w.WriteHeader(http.StatusForbidden)
+		}
+
+		_, _ = io.WriteString(w, "0")
+	}))
+	t.Cleanup(hook.Close)
+
+	atLadder(t, fmt.Sprintf("hooks: {on_play: [%q], timeout: 20s}", hook.URL), func(l ladder) {
+		beginWithGuest := func() string {
+			token := "token=" + rand.Text()
+			tokens.Store(token, true)
+
+			l.begin()
+			waittest.Eventually(l.t, "a guest plays", func() bool { return l.opens(l.enter(token)) })
+
+			return token
+		}
+
+		token := beginWithGuest()
+		unused := token + "&spare=1"
+		l.get("", "/live/all.m3u8?"+unused)
+
+		tokens.Delete(token)
+		l.end()
+		beginWithGuest()
+
+		if l.opens(l.enter(token)) || l.opens(l.enter(unused)) {
+			l.t.Error("a guest of the last show gets the next")
+		}
+	})
 }

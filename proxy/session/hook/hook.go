@@ -21,6 +21,7 @@ import (
 	"srsx/lb/jobs"
 	"srsx/proxy"
 	"srsx/proxy/lru"
+	"srsx/proxy/session/show"
 )
 
 // Config configures the callbacks. Zero values mean the defaults.
@@ -163,7 +164,9 @@ func (h *Hooks) mayPlay(ctx context.Context, config *Config, id uint64, r proxy.
 	c := h.callOf("on_play", id, r)
 	c.Clients = h.clientsOf(&r) + 1
 	err := h.askAll(ctx, config, config.OnPlay, c)
-	if config.Cache > 0 && !errors.Is(err, proxy.ErrNoDecision) {
+
+	mayOpenMaster := err == nil && r.Kind.IsPolled() && show.Parse(r.Show).IsOver // the key lacks the shows of its renditions
+	if config.Cache > 0 && !errors.Is(err, proxy.ErrNoDecision) && !mayOpenMaster {
 		h.decisions.Add(key, decision{err, time.Now().Add(config.Cache)})
 	}
 	return err

@@ -259,6 +259,22 @@ func TestPlayDecisionIsCached(t *testing.T) {
 	}
 }
 
+func TestYesToAMasterIsNotCached(t *testing.T) {
+	s := newServer(t, respond(200, "0"))
+	h := open(t, hook.Config{OnPlay: []string{s.URL}, Cache: time.Hour})
+
+	for range 2 {
+		_, _ = h.Admit(t.Context(), 1, request(func(r *proxy.Request) {
+			r.Kind = proxy.KindHLS
+			r.Show = ".over" // no encoder publishes a master
+		}))
+	}
+
+	if n := len(s.calls("on_play")); n != 2 {
+		t.Errorf("hook was asked %d times; want twice, since a rendition may have begun its next show", n)
+	}
+}
+
 func TestQueueIsDrainedAtShutdown(t *testing.T) {
 	s := newServer(t, respond(200, "0"))
 	h := hook.New("peer1", slog.New(slog.DiscardHandler), nil)

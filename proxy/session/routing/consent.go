@@ -58,6 +58,10 @@ func (g *gate) decideWithConsent(ctx context.Context, id uint64, req proxy.Reque
 	}
 
 	consent.Keep(p.show)
+	if req.Kind.IsPolled() && p.show.IsOver { // the address may be that of a master, which leads to any show of its renditions
+		g.reportEnd(id, req, p, proxy.Usage{})
+		return verdict{}, proxy.ErrTooEarly
+	}
 
 	return p, nil
 }

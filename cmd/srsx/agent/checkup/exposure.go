@@ -36,6 +36,12 @@ func (e Exposure) Warnings() (warnings []doctor.Finding) {
 			"write -upstream tls://HOST, or tls: true in its entry of origins"))
 	}
 
+	if e.missesShows() {
+		warnings = append(warnings, securityWarning(
+			"this edge has on_play and no -upstream-token, so it does not hear of the next show: connected viewers get that unchecked",
+			"run srsx edge add at upstream, and start this edge as it says"))
+	}
+
 	if !e.lacksClusterKey() {
 		return warnings
 	}
@@ -46,6 +52,14 @@ func (e Exposure) Warnings() (warnings []doctor.Finding) {
 	}
 
 	return append(warnings, securityWarning("-encrypt is not set: "+risk, "make a key with srsx keygen, and restart all peers with it in -encrypt"))
+}
+
+// missesShows reports whether an edge guards streams, but has neither a token nor a rule to ask upstream with.
+func (e Exposure) missesShows() bool {
+	c := e.Settings
+	isUnknownUpstream := c.Role.IsEdge() && !c.IsEdgeWithToken() && !c.Clustered()
+
+	return isUnknownUpstream && len(c.Hooks.OnPlay) > 0 && len(c.ClientAccess.Play) == 0
 }
 
 // lacksClusterKey reports whether other hosts can use the cluster ports without a key.

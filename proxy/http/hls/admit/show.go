@@ -53,7 +53,9 @@ func (r *Viewer) CheckShow(of show.Show) error {
 		grant.Kind = ToShow
 	}
 
-	r.Session.Grants.Add(grant)
+	if grant.Query != "" || !r.hasLinkTo(of) { // else it would fit the old links of other guests, which have no token either
+		r.Session.Grants.Add(grant)
+	}
 	r.Session.Grants.Add(Grant{Show: grant.Show, Kind: grant.Kind}) // for its address
 
 	return nil
@@ -121,10 +123,13 @@ func (r *Viewer) IsNew() bool { return r.asked != nil }
 
 // isViewerOf reports whether the viewer was admitted while a show was on air.
 func (r *Viewer) isViewerOf(of show.Show) bool {
-	hasLink := r.IsPlaylist && of.ID != "" && r.Hint.Show == of.ID && r.IsLinked()
 	isAdmittedNow := r.IsNew() && !of.IsOver && of.ID.CheckExpiry(r.asked.Grant()) == nil
 
-	return hasLink || isAdmittedNow || r.hasGrant(r.showGrant(show.Show{ID: of.ID}))
+	return r.hasLinkTo(of) || isAdmittedNow || r.hasGrant(r.showGrant(show.Show{ID: of.ID}))
+}
+
+func (r *Viewer) hasLinkTo(of show.Show) bool {
+	return r.IsPlaylist && of.ID != "" && r.Hint.Show == of.ID && r.IsLinked()
 }
 
 // showGrant holds for all files, but only for the same parameters: guests may share a session.
@@ -176,6 +181,10 @@ func (r *Viewer) ShowOfPlaylist(file string) show.Show {
 
 // AdmissionTo returns what the viewer's link to a playlist of a show may prove: its ID, or nothing.
 func (r *Viewer) AdmissionTo(of show.Show) show.ID {
+	if r.Hinted && !of.IsOver { // a master behind SRS's own. Its links lose the token, so the hooks must see that now.
+		_ = r.admitTo(of) // the rendition answers with the refusal
+	}
+
 	if of.ID == "" || !r.isViewerOf(of) {
 		return ""
 	}

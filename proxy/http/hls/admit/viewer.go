@@ -137,7 +137,7 @@ func (r *Viewer) open(ctx context.Context, play proxy.Request, slot *proxy.Slot)
 	play.Slot = slot
 	opener := r.gate.Opener
 	opened, err := opener.Open(ctx, r.withClient(play))
-	isRefused := errors.Is(err, proxy.ErrForbidden) || errors.Is(err, proxy.ErrNoDecision)
+	isRefused := errors.Is(err, proxy.ErrForbidden) || errors.Is(err, proxy.ErrNoDecision) || errors.Is(err, proxy.ErrTooEarly)
 	if !isRefused || !r.hasGrant(r.grantFor(r.Stream, ByName)) {
 		r.asked = nil
 		if play.Permit == nil {
