@@ -59,15 +59,14 @@ func (f *Fetcher) catchUp(of *admit.Source) {
 
 // followRendition starts the handoff of a stream that origins make themselves. No placement shows its move: it runs
 // at both origins while its source moves, and is found at the next one after it has ended at the old one.
-func (f *Fetcher) followRendition(via *admit.Session, of *admit.Source, at fingerprint.Full) {
-	last := f.Playlists.Status(of.Tracked, at).Writer
-	if last == at || last == (fingerprint.Full{}) || !f.Streams.IsUp(last) {
+func (f *Fetcher) followRendition(via *admit.Session, of *admit.Source, at fingerprint.Full, placement *lb.Placement) {
+	isBetweenOrigins := !placement.Publishing && via.Published.Load()
+	if !placement.Found() && !isBetweenOrigins {
 		return
 	}
 
-	placement, _, _ := f.Streams.Finder.Lookup(of.Tracked.Stream)
-	isBetweenOrigins := !placement.Publishing && via.Published.Load()
-	if placement.Found() || isBetweenOrigins {
+	last := f.Playlists.Status(of.Tracked, at).Writer
+	if last != at && last != (fingerprint.Full{}) && f.Streams.IsUp(last) {
 		from, _ := f.Streams.FindOrigin(last)
 		f.runHandoff(&handoff{Source: *of, oldHasEnded: true}, from, 0)
 	}

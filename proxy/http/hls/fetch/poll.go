@@ -273,12 +273,12 @@ func (p *Poll) finish(ctx context.Context, text []byte) {
 	}
 
 	f := p.Fetcher
+	placement, _, _ := f.Streams.Finder.Lookup(p.Tracked.Stream)
 	if !m3u8.IsMaster(text) {
 		p.Via.NoteSource(p.Source, p.Origin.ID)
-		f.followRendition(p.Via, &p.Source, own.Origin) //nolint:contextcheck // a handoff outlives the request
+		f.followRendition(p.Via, &p.Source, own.Origin, &placement) //nolint:contextcheck // a handoff outlives the request
 	}
 
-	placement, _, _ := f.Streams.Finder.Lookup(p.Tracked.Stream)
 	p.Tracked.HasEncoder = placement.Publishing && !placement.Found()
 
 	var isEarly bool
