@@ -119,6 +119,8 @@ func (c *client) handle(ctx context.Context, m *rtspwire.Message) (a answer, err
 		if err == nil {
 			return c.openOrRelay(ctx, m)
 		}
+	case m.Method == "SETUP" && c.routes == nil && !c.request.Publish:
+		return c.setUpFirst(ctx, m)
 	case m.Method == c.startMethod() && slices.ContainsFunc(c.routes, route.isSetUp):
 		return c.releaseOnError(c.start(c.session.Context())) //nolint:contextcheck // as above
 	default:

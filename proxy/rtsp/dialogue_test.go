@@ -43,7 +43,8 @@ var dialogues = map[string]string{
 	"ANNOUNCE rtsp://h/a RTSP/1.0\n\n":                   " 400 the SDP",
 
 	strings.Repeat(describe, 5):                        " 429 ",
-	setUp + "RTP/AVP/TCP\n\n":                          " 455 ",
+	"SETUP rtsp://h/live/a RTSP/1.0\n\n":               " 455 ",
+	setUp + "RTP/AVP/TCP\n\n":                          "interleaved=0-1",
 	describe + "PLAY * RTSP/1.0\n\n":                   " 455 ",
 	describe + "SETUP rtsp://h/trackID=2 RTSP/1.0\n\n": " 404 ",
 
@@ -120,6 +121,26 @@ func TestOriginGetsOnlyTheAdmittedName(t *testing.T) {
 	if p := nextPacket(t, c, 6); string(p.Payload) != "silence" {
 		t.Errorf("a player of the sound gets %q", p.Payload)
 	}
+}
+
+func TestPlayerMayStartWithSetup(t *testing.T) {
+	s, origin := startPlainSite(t)
+
+	c := rtsptest.Dial(t, s.addr)
+	if m := c.Ask("SETUP", "live/locked/trackID=1", "Transport: RTP/AVP/TCP"); m.Status != http.StatusUnauthorized {
+		t.Errorf("without a password, got %d; want 401", m.Status)
+	}
+
+	succeed(t, c.Ask("SETUP", "live/a/trackID=1?t=1", "Transport: RTP/AVP/TCP;interleaved=6-7"))
+	succeed(t, c.Ask("SETUP", "live/secret/trackID=0", "Transport: RTP/AVP/TCP;interleaved=8-9"))
+	succeed(t, c.Ask("PLAY", "live/a"))
+
+	if got := origin.Requests(); !strings.Contains(got, "DESCRIBE rtsp://host/live/a?t=1\n") || strings.Contains(got, "secret") {
+		t.Errorf("the origin got\n%s\nwant only the admitted stream, with its query", got)
+	}
+
+	s.encoder(t, "live/a").Send(1, "")
+	nextPacket(t, c, 8)
 }
 
 func TestOriginsOwnLogin(t *testing.T) {

@@ -1,7 +1,8 @@
 // Package rtsp serves encoders and players of RTSP 1.0 (RFC 2326).
 //
-// The server answers a client itself, and has a dialogue of its own with each origin. Only DESCRIBE and ANNOUNCE name a
-// stream, so no later request can reach another one. The [proxy.Opener] decides on access, and package follow on origins.
+// The server answers a client itself, and has a dialogue of its own with each origin. Only the request that the gate
+// admits names a stream, so no later one can reach another. The [proxy.Opener] decides on access, and package follow
+// on origins.
 //
 // A goroutine runs the dialogue up to PLAY or RECORD (dialogue.go). The relay's event loops then carry the packets
 // (relay.go). Inside the package, track n has its RTP on channel 2n and its RTCP on channel 2n+1.

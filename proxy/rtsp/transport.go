@@ -1,8 +1,10 @@
 package rtsp
 
 import (
+	"context"
 	"fmt"
 	"math"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -31,6 +33,29 @@ func closeRoutes(routes []route) {
 	}
 
 	clear(routes)
+}
+
+// trackPart is the part of a URL that [controlOf] has made.
+var trackPart = regexp.MustCompile(`/trackID=\d+(\?|$)`)
+
+// setUpFirst serves a player that has the SDP from an earlier connection, as when ExoPlayer changes from UDP to TCP.
+// Its first SETUP also counts as DESCRIBE, and so passes the gate.
+func (c *client) setUpFirst(ctx context.Context, m *rtspwire.Message) (answer, error) {
+	describe := *m
+	describe.Method = "DESCRIBE"
+	describe.Target = trackPart.ReplaceAllString(m.Target, "$1")
+
+	if describe.Target == m.Target {
+		c.refusal = errOrder
+		return answer{}, errOrder
+	}
+
+	_, err := c.handle(ctx, &describe)
+	if err != nil {
+		return answer{}, err
+	}
+
+	return c.handle(ctx, m)
 }
 
 // setUp takes the first transport that it can (RFC 2326, section 12.39). The URL only selects a track.

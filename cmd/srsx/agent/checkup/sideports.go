@@ -42,7 +42,7 @@ func (c *Checker) sidePortFindings(ctx context.Context) (findings []doctor.Findi
 			findings = append(findings, doctor.Finding{
 				Check: "ports past the peer", Level: doctor.Unknown,
 				What: fmt.Sprintf("%s also serves %s; the peer's keys, rules and hooks do not apply there", o.Name(), ports[i]),
-				Do:   "turn those off in " + files[i] + ", or close their ports in the firewall",
+				Do:   "let only the peers reach those ports, or turn off in " + files[i] + " those that no peer uses",
 			})
 		}
 	}
