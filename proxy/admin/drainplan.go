@@ -149,7 +149,7 @@ func (a *drainsAPI) fixedClients(ctx context.Context, from lb.OriginID, streams 
 
 // unservedBy lists the protocols of players that an origin lacks.
 func unservedBy(o lb.Origin) (protocols []string) {
-	for _, protocol := range (lb.CarriesMedia | lb.IsStandard).Protocols() {
+	for _, protocol := range lb.CarriesMedia.Protocols() {
 		if len(o.Endpoints.Of(protocol)) == 0 {
 			protocols = append(protocols, protocol.String())
 		}

@@ -18,6 +18,7 @@ type Session struct {
 	mu        sync.Mutex // guards what follows
 	publisher *Publisher
 	viewer    ViewerProbe
+	isResting bool
 
 	// Trend belongs to the reader of the meters, whose lock guards it.
 	Trend Trend
@@ -84,6 +85,21 @@ func (s *Session) MeasureViewer(probe ViewerProbe) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.viewer = probe
+}
+
+// SetResting notes whether a viewer itself holds back its media, as before RTSP's PLAY. Unlike [Link.Resting], that
+// also counts before its first byte.
+func (s *Session) SetResting(isResting bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.isResting = isResting
+}
+
+// IsResting returns what [Session.SetResting] has noted.
+func (s *Session) IsResting() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.isResting
 }
 
 // Get returns what is measured. Either or both may be nil.

@@ -148,6 +148,7 @@ func (c *client) control(m *rtspwire.Message) (answer, error) {
 		}
 
 		c.isPaused = isPause
+		c.session.Meter().SetResting(isPause)
 
 		return c.inSession(), nil
 	default:
@@ -242,6 +243,8 @@ func (c *client) open(ctx context.Context, m *rtspwire.Message) (a answer, err e
 		return a, nil
 	}
 
+	c.session.Meter().SetResting(true) // a recorder may only test the address
+
 	path, _, _ := strings.Cut(m.Target, "?")
 	c.base = strings.TrimSuffix(path, "/") + "/"
 	c.media, err = parseDescription(c.media.text) // for the controls that the player gets
@@ -252,6 +255,7 @@ func (c *client) open(ctx context.Context, m *rtspwire.Message) (a answer, err e
 // start answers the first PLAY or RECORD.
 func (c *client) start(ctx context.Context) (answer, error) {
 	a := c.inSession("Range: npt=0.000-")
+	c.session.Meter().SetResting(false)
 
 	if c.origin != nil {
 		info, err := c.origin.start(ctx)

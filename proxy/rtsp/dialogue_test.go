@@ -143,6 +143,37 @@ func TestPlayerMayStartWithSetup(t *testing.T) {
 	nextPacket(t, c, 8)
 }
 
+// notingOpener hands each session to the test.
+type notingOpener struct {
+	proxy.Opener
+
+	sessions chan proxy.Session
+}
+
+func (o notingOpener) Open(ctx context.Context, r proxy.Request) (proxy.Session, error) {
+	session, err := o.Opener.Open(ctx, r)
+	o.sessions <- session
+
+	return session, err
+}
+
+func TestPlayerRestsUntilItAsksForMedia(t *testing.T) {
+	s, _ := startPlainSite(t)
+	opener := notingOpener{s.Router, make(chan proxy.Session, 1)}
+
+	c := rtsptest.Dial(t, s.Serve(t, listen.Config{}, rtsp.NewServer(rtsp.Config{Opener: opener, NodeID: "other"}).Serve))
+	succeed(t, c.Ask("DESCRIBE", "live/a"))
+	session := <-opener.sessions
+
+	for _, method := range []string{"SETUP", "PLAY", "PAUSE", "PLAY"} {
+		succeed(t, c.Ask(method, "live/a/trackID=0", "Transport: RTP/AVP/TCP"))
+
+		if got := session.Meter().IsResting(); got != (method != "PLAY") {
+			t.Errorf("after %s, resting is %v", method, got)
+		}
+	}
+}
+
 func TestOriginsOwnLogin(t *testing.T) {
 	camera := cameratest.Start(t, cameratest.Config{}) // it offers Digest
 	address, err := url.Parse(camera.Address)

@@ -169,6 +169,34 @@ func (l ladder) sellTickets(stream string) {
 	}
 }
 
+// An office may have an edge and guests behind one address. The edge's pull repeats the ticket of a guest.
+func TestPullOfAnEdgeAdmitsNoGuestAtItsAddress(t *testing.T) {
+	t.Parallel()
+	atLadder(t, ticketsFor("live/*"), func(l ladder) {
+		atProxy := ladder{&room{t: l.t, proxy: l.proxy, front: l.proxy, extraWait: l.extraWait}}
+		l.begin()
+
+		var expiry time.Time
+		var link, proxysLink string
+		waittest.Eventually(l.t, "a guest gets in at both", func() bool {
+			expiry = time.Now().Add(2 * time.Second)
+			link = l.enter(ticketFor("live/all", expiry))
+			proxysLink = atProxy.enter(ticketFor("live/all", expiry))
+
+			return l.opens(link) && atProxy.opens(proxysLink)
+		})
+		waittest.Eventually(l.t, "the ticket expires", func() bool { return time.Now().After(expiry) })
+
+		l.end()
+		l.begin()
+		waittest.Eventually(l.t, "the guest is refused", func() bool { return !l.opens(link) })
+
+		if atProxy.opens(proxysLink) {
+			l.t.Error("an expired ticket opens the next show at the proxy")
+		}
+	})
+}
+
 func TestHooksYesToAMasterHoldsForOneShow(t *testing.T) {
 	t.Parallel()
 

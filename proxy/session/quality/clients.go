@@ -55,7 +55,7 @@ func (m *Monitor) isWaiting(e *sessions.Entry, now time.Time) bool {
 		return false
 	}
 
-	hasNotStarted := e.Bytes() == 0 && !e.PlaysHLS() && now.Sub(e.Started) >= startLimit
+	hasNotStarted := awaitsFirstByte(e) && !e.PlaysHLS() && now.Sub(e.Started) >= startLimit
 
 	return hasNotStarted || m.waited[e.ID] >= waitingTicks
 }

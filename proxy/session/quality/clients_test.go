@@ -1,6 +1,7 @@
 package quality
 
 import (
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -43,6 +44,19 @@ func TestViewerWaitsOnlyWhileItsEncoderSends(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestViewerThatHasAskedForNoMediaDoesNotWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newFleet(t, "peer1").peers[0]
+		p.publish("cam", "rtmp")
+		p.open("cam", "rtsp").Meter().SetResting(true)
+		pass(40 * time.Second)
+
+		if got := p.clients(); got.Waiting != 0 || slices.Contains(p.verdictsHeard(), OriginSlow) {
+			t.Errorf("%+v with the verdicts %v; want no failure", got, p.verdictsHeard())
+		}
+	})
 }
 
 type withoutOrigin struct{ *encoder }

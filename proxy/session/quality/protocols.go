@@ -46,10 +46,12 @@ func (all *deliveries) count(e *sessions.Entry, now time.Time) {
 	}
 
 	supply := e.Meter().Trend.Supply
-	waitsForStart := e.Bytes() == 0 && now.Sub(e.Started) >= minPause && !d.protocol.IsPolled() // whose sessions outlast them
+	waitsForStart := awaitsFirstByte(e) && now.Sub(e.Started) >= minPause && !d.protocol.IsPolled() // whose sessions outlast them
 	d.isFed = d.isFed || supply == meter.Fed
 	d.waits = d.waits || supply == meter.Waiting || waitsForStart
 }
+
+func awaitsFirstByte(e *sessions.Entry) bool { return e.Bytes() == 0 && !e.Meter().IsResting() }
 
 // supplyOf compares a viewer's reading with its last one.
 func supplyOf(t *meter.Trend, r *viewerReading) meter.Supply {

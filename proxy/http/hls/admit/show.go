@@ -125,16 +125,24 @@ func (r *Viewer) IsNew() bool { return r.asked != nil }
 func (r *Viewer) isViewerOf(of show.Show) bool {
 	isAdmittedNow := r.IsNew() && !of.IsOver && of.ID.CheckExpiry(r.asked.Grant()) == nil
 
-	return r.hasLinkTo(of) || isAdmittedNow || r.hasGrant(r.showGrant(show.Show{ID: of.ID}))
+	return r.hasLinkTo(of) || isAdmittedNow || r.hasGrant(r.showGrant(show.Show{ID: of.ID})) || r.isPullOf(of)
+}
+
+// isPullOf lets an edge finish a show, although the proof in its query has changed since the show's end.
+func (r *Viewer) isPullOf(of show.Show) bool {
+	return r.IsNew() && r.asked.Grant().By == proxy.ByEdge && r.Session != nil && r.HasPlaylistOf(of)
 }
 
 func (r *Viewer) hasLinkTo(of show.Show) bool {
 	return r.IsPlaylist && of.ID != "" && r.Hint.Show == of.ID && r.IsLinked()
 }
 
-// showGrant holds for all files, but only for the same parameters: guests may share a session.
+// showGrant holds for all files, but only for the same parameters: guests may share a session, also with an edge.
+// So they include the proof of a pull, whose other parameters may be a guest's expired ticket.
 func (r *Viewer) showGrant(of show.Show) Grant {
-	grant := Grant{Host: r.Host, Query: link.QueryOfResource(link.QueryOfViewer(r.URL.RawQuery)), Show: of.ID, Kind: ToShow}
+	query := link.WithoutParams(link.QueryOfViewer(r.URL.RawQuery), link.ContextParam+"=")
+
+	grant := Grant{Host: r.Host, Query: query, Show: of.ID, Kind: ToShow}
 	if of.IsOver {
 		grant.Kind = AfterShow
 	}
