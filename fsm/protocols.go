@@ -144,5 +144,7 @@ func (t Trait) Includes(name string) bool {
 // Protocols is a set with one bit for each [Protocol].
 type Protocols uint8
 
+const _ Protocols = 1 << (ProtocolCount - 1) // a ninth protocol needs a wider set
+
 // With returns the set with a further protocol.
 func (set Protocols) With(p Protocol) Protocols { return set | 1<<p }

@@ -44,12 +44,10 @@ func (e SilentPortError) Error() string {
 func OnlyPort(o Origin, port Protocol) Origin {
 	only := Origin{ID: o.ID, Incarnation: Incarnation{Service: onlyPort}}
 	switch {
-	case port == RTMP:
-		only.Endpoints.RTMP = o.Endpoints.RTMP
-	case port == SRT:
-		only.Endpoints.SRT = o.Endpoints.SRT
 	case port.Has(SpeaksHTTP):
 		only.Endpoints.API = o.Endpoints.Of(port) // any HTTP port answers as an API does
+	case port.Has(HasURL):
+		only.Endpoints = only.Endpoints.With(port, o.Endpoints.Of(port))
 	default:
 		only.Endpoints.HTTP = o.Endpoints.Of(port) // without an API, the probe only connects
 	}

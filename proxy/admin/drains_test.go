@@ -57,6 +57,7 @@ func TestPlanNamesTheClientsThatCannotFollow(t *testing.T) {
 	a, open := startForDrains(t, nil)
 	withSRT := routertest.StaticOrigin("a", "10.0.0.5:1935", "")
 	withSRT.Endpoints.SRT = []string{"udp://10.0.0.5:10080"}
+	withSRT.Endpoints.RTSP = []string{"10.0.0.5:8554"}
 	if err := a.balancer.Register(t.Context(), lb.Registration{Origin: withSRT, Replace: true}); err != nil {
 		t.Fatal(err)
 	}
@@ -64,10 +65,12 @@ func TestPlanNamesTheClientsThatCannotFollow(t *testing.T) {
 	open("cam", proxy.Request{Kind: "rtmp", Movable: true})
 	open("cam", proxy.Request{Kind: "whep"})
 	open("cam", proxy.Request{Kind: "srt", Protocol: lb.SRT, Movable: true})
+	open("cam", proxy.Request{Kind: "rtsp", Protocol: lb.RTSP, Movable: true})
 	a.requireAnswer(t, "GET", planOfA, "", "cannot_move:map[clients:[] silent:[] total:0]") // without another origin, the stream stays
 
 	a.addStatic(t, "b", "10.0.0.6")
-	a.requireAnswer(t, "GET", planOfA, "", "client:192.0.2.1:7 display:live/cam", "silent:[] total:2]", "token has expired",
+	a.requireAnswer(t, "GET", planOfA, "", "client:192.0.2.1:7 display:live/cam", "silent:[] total:3]", "token has expired",
+		"reason:the next origin does not serve rtsp",
 		"kind:whep origin:a origin_name:a peer:p publish:false reason:its connection cannot change origins",
 		"kind:srt origin:a origin_name:a peer:p publish:false reason:the next origin does not serve srt")
 	a.requireAnswer(t, "PUT", "/api/v1/origins/a/drain", "{}", "clients that cannot move, and are cut when their stream moves: 1")

@@ -62,6 +62,9 @@ func (c Checker) check(ctx context.Context, o lb.Origin) error {
 	if lb.IsOnlyPort(o) && len(o.Endpoints.SRT) > 0 {
 		return c.checkSRT(ctx, o.Endpoints.SRT[0])
 	}
+	if endpoint := furtherPortOf(o); lb.IsOnlyPort(o) && endpoint != "" {
+		return c.checkFurtherPort(ctx, endpoint)
+	}
 	if lb.IsEncrypted(o) {
 		return c.checkEncrypted(ctx, o)
 	}
@@ -136,6 +139,39 @@ func (c Checker) checkRTMP(ctx context.Context, o lb.Origin) error {
 
 	if o.Static && first[0] != rtmpVersion && c.offersTLS(ctx, firstTCP(o.Endpoints.RTMP)) {
 		return uplink.ErrTLSOnly
+	}
+
+	return nil
+}
+
+// furtherPortOf returns the first endpoint of a TCP protocol that the usual probe leaves out, or "".
+func furtherPortOf(o lb.Origin) string {
+	for _, port := range lb.OverTCP.Protocols() {
+		if endpoint := firstTCP(o.Endpoints.Of(port)); endpoint != "" && !port.Has(lb.IsStandard) {
+			return endpoint
+		}
+	}
+
+	return ""
+}
+
+// checkFurtherPort sends a request of RTSP (RFC 2326, section 10.1). A server of another protocol refuses that or closes,
+// which also shows that it is alive. Only silence fails the check.
+func (c Checker) checkFurtherPort(ctx context.Context, endpoint string) error {
+	conn, err := c.dial(ctx, endpoint)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+
+	stop := interruptAtEnd(ctx, conn)
+	defer stop()
+
+	_, _ = io.WriteString(conn, "OPTIONS * RTSP/1.0\r\nCSeq: 1\r\n\r\n") // the read fails too
+
+	_, err = conn.Read(make([]byte, 1))
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		return lb.ErrSilentPort
 	}
 
 	return nil

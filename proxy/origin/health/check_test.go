@@ -142,9 +142,9 @@ func TestCheckOfOnePortTellsSilenceFromOtherFailures(t *testing.T) {
 	defer cancel()
 
 	var checks sync.WaitGroup
-	for _, port := range []lb.Protocol{lb.RTMP, lb.HTTP} {
+	for _, port := range lb.OverTCP.Protocols() {
 		for addr, silent := range map[string]bool{hung: true, reads: true, full: false} {
-			o := lb.Origin{Endpoints: lb.Endpoints{RTMP: []string{addr}, HTTP: []string{addr}, API: []string{addr}}}
+			o := lb.Origin{Endpoints: lb.EndpointsFrom(func(lb.Protocol) []string { return []string{addr} })}
 			checks.Go(func() {
 				err := health.Checker{}.Check(ctx, lb.OnlyPort(o, port))
 				if errors.Is(err, lb.ErrSilentPort) != silent {
