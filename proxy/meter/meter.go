@@ -18,7 +18,6 @@ type Session struct {
 	mu        sync.Mutex // guards what follows
 	publisher *Publisher
 	viewer    ViewerProbe
-	isResting bool
 
 	// Trend belongs to the reader of the meters, whose lock guards it.
 	Trend Trend
@@ -87,19 +86,18 @@ func (s *Session) MeasureViewer(probe ViewerProbe) {
 	s.viewer = probe
 }
 
-// SetResting notes whether a viewer itself holds back its media, as before RTSP's PLAY. Unlike [Link.Resting], that
-// also counts before its first byte.
-func (s *Session) SetResting(isResting bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.isResting = isResting
-}
+// AtRest is the probe of a viewer that itself holds back its media, as before RTSP's PLAY.
+type AtRest struct{}
 
-// IsResting returns what [Session.SetResting] has noted.
+// ViewerLink implements [ViewerProbe].
+func (AtRest) ViewerLink() (Link, time.Duration) { return Link{Resting: true}, 0 }
+
+// IsResting reports whether the probe is [AtRest]. Unlike a reading, that is known before the viewer's first byte.
 func (s *Session) IsResting() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.isResting
+	_, viewer := s.Get()
+	_, isAtRest := viewer.(AtRest)
+
+	return isAtRest
 }
 
 // Get returns what is measured. Either or both may be nil.

@@ -15,6 +15,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/meter"
 	"srsx/proxy/session/streamkey"
 	"srsx/proxy/transport/listen"
 	"srsx/proxy/transport/rtspwire"
@@ -148,7 +149,6 @@ func (c *client) control(m *rtspwire.Message) (answer, error) {
 		}
 
 		c.isPaused = isPause
-		c.session.Meter().SetResting(isPause)
 
 		return c.inSession(), nil
 	default:
@@ -243,7 +243,7 @@ func (c *client) open(ctx context.Context, m *rtspwire.Message) (a answer, err e
 		return a, nil
 	}
 
-	c.session.Meter().SetResting(true) // a recorder may only test the address
+	c.session.Meter().MeasureViewer(meter.AtRest{}) // a recorder may only test the address
 
 	path, _, _ := strings.Cut(m.Target, "?")
 	c.base = strings.TrimSuffix(path, "/") + "/"
@@ -255,7 +255,6 @@ func (c *client) open(ctx context.Context, m *rtspwire.Message) (a answer, err e
 // start answers the first PLAY or RECORD.
 func (c *client) start(ctx context.Context) (answer, error) {
 	a := c.inSession("Range: npt=0.000-")
-	c.session.Meter().SetResting(false)
 
 	if c.origin != nil {
 		info, err := c.origin.start(ctx)

@@ -167,10 +167,7 @@ func TestPlayerRestsUntilItAsksForMedia(t *testing.T) {
 
 	for _, method := range []string{"SETUP", "PLAY", "PAUSE", "PLAY"} {
 		succeed(t, c.Ask(method, "live/a/trackID=0", "Transport: RTP/AVP/TCP"))
-
-		if got := session.Meter().IsResting(); got != (method != "PLAY") {
-			t.Errorf("after %s, resting is %v", method, got)
-		}
+		waittest.Eventually(t, "only PLAY ends the rest, after "+method, func() bool { return session.Meter().IsResting() == (method != "PLAY") })
 	}
 }
 

@@ -90,7 +90,7 @@ func (x *exchange) attach() {
 		x.direction = newPublishing(x)
 	} else {
 		x.direction = newPlaying(x)
-		x.session.Meter().MeasureViewer(x)
+		x.measurePlayer()
 	}
 
 	x.toClient.socket = x.config.Engine.Attach(x.conn, relay.SocketConfig{
@@ -179,8 +179,19 @@ func (x *exchange) answer(m rtspwire.Message) {
 	a, err := x.control(&m)
 	x.toClient.queue(a.appendTo(nil, &m, err))
 
+	if !x.request.Publish {
+		x.measurePlayer()
+	}
 	if m.Method == "TEARDOWN" {
 		x.End(errTeardown)
+	}
+}
+
+func (x *exchange) measurePlayer() {
+	if x.isPaused {
+		x.session.Meter().MeasureViewer(meter.AtRest{})
+	} else {
+		x.session.Meter().MeasureViewer(x)
 	}
 }
 
@@ -256,7 +267,7 @@ func (x *exchange) ViewerLink() (meter.Link, time.Duration) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 
-	if x.isPaused || x.ctx.Err() != nil {
+	if x.ctx.Err() != nil {
 		return meter.Link{Resting: true}, 0
 	}
 

@@ -50,7 +50,7 @@ func TestViewerThatHasAskedForNoMediaDoesNotWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newFleet(t, "peer1").peers[0]
 		p.publish("cam", "rtmp")
-		p.open("cam", "rtsp").Meter().SetResting(true)
+		p.open("cam", "rtsp").Meter().MeasureViewer(meter.AtRest{})
 		pass(40 * time.Second)
 
 		if got := p.clients(); got.Waiting != 0 || slices.Contains(p.verdictsHeard(), OriginSlow) {
