@@ -3,9 +3,12 @@ package routing
 import (
 	"context"
 	"errors"
+	"slices"
 
+	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/session/access"
+	"srsx/proxy/session/identify"
 	"srsx/proxy/session/sessions"
 	"srsx/proxy/session/show"
 )
@@ -38,7 +41,7 @@ func (g *gate) decideWithConsent(ctx context.Context, id uint64, req proxy.Reque
 	p, refusal := g.decideWithUpstream(ctx, id, req)
 	if refusal == nil && req.Repeats {
 		consent.Use()
-	} else if refusal == nil && req.Kind.IsPolled() { // until NotePlayed, since guests may share a session
+	} else if refusal == nil && req.Kind.IsPolled() && p.isFor(req.Stream) { // until NotePlayed, since guests may share a session
 		consent.Keep(p.show)
 	}
 
@@ -64,6 +67,14 @@ func (g *gate) decideWithConsent(ctx context.Context, id uint64, req proxy.Reque
 	}
 
 	return p, nil
+}
+
+// isFor reports whether the hooks have said yes to this very stream. A request that bears its name may be admitted
+// without that, as for a document, or for a file of another stream.
+func (h hookedStreams) isFor(stream lb.Stream) bool {
+	isSame := func(other lb.Stream) bool { return identify.Canonical(other) == identify.Canonical(stream) }
+
+	return slices.ContainsFunc(h.hooked, isSame) || slices.ContainsFunc(h.hookedUpstream, isSame)
 }
 
 // hasPlayed reports whether a viewer has surely got media.
@@ -95,7 +106,9 @@ func (s *session) settleConsent() {
 		return
 	}
 
-	consent.Keep(show.Parse(s.Permit().Show()))
+	if s.hooked.isFor(s.Request.Stream) {
+		consent.Keep(show.Parse(s.Permit().Show()))
+	}
 }
 
 // NotePlayed notes that a viewer of HLS or DASH has got a list of segments.
