@@ -82,9 +82,11 @@ stalls: ## make test while its processes are stopped at random moments; SEED=n (
 	STALL_SEED=$(SEED) $(FIRST_TIER) -tags '$(TAGS)' -timeout 30m -count=1 -exec $(CURDIR)/test/tools/stall.sh $(PACKAGES)
 
 # race and unraced include the tests of `make test`.
-# fault and bench-quick mostly wait. The shows come last, so that the last lines name the origins that are missing.
+# bench-quick runs alone: beside other work, its sessions take longer to set up, and it then counts more periodic work.
+# The shows come last, so that the last lines name the origins that are missing.
 test-all: deps tidy-check lint race unraced manifests judge e2e spellings ## all that must hold; installs what it needs, as root on Debian; 25 minutes
-	$(MAKE) -j2 -O fault bench-quick
+	$(MAKE) --no-print-directory bench-quick
+	$(MAKE) --no-print-directory fault
 	$(MAKE) --no-print-directory shows
 
 long: deps cross e2e-long fuzz faults chaos soak healthy ## what is slow by nature; four hours
