@@ -36,6 +36,7 @@ type playlist struct {
 type playlistEntry struct {
 	url           *url.URL
 	discontinuity bool
+	isGap         bool // players do not load it
 }
 
 // playHLS starts at the newest segment and follows the media sequence. Like common players it skips
@@ -79,6 +80,9 @@ func playHLS(ctx context.Context, from server, kind clips.Kind, to *judge.Record
 			if e.discontinuity {
 				to.Discontinuity()
 			}
+			if e.isGap {
+				continue
+			}
 
 			segment, err := load(ctx, e.url)
 			noteIfMissing(to, list.sequence+i, err)
@@ -110,7 +114,7 @@ func firstPlayable(from server, kind clips.Kind) int {
 // middle, and at a discontinuity all earlier ones.
 func (l playlist) probeBefore(ctx context.Context, newest int, to *judge.Recording) {
 	for i, e := range l.entries[:newest] {
-		if i == newest/2 || l.entries[newest].discontinuity {
+		if !e.isGap && (i == newest/2 || l.entries[newest].discontinuity) {
 			noteIfMissing(to, l.sequence+i, probe(ctx, e.url))
 		}
 	}
@@ -193,6 +197,8 @@ func loadPlaylist(ctx context.Context, address *url.URL) (list playlist, err err
 			list.ended = true
 		case tag == "#EXT-X-DISCONTINUITY":
 			entry.discontinuity = true
+		case tag == "#EXT-X-GAP":
+			entry.isGap = true
 		case tag == "#EXT-X-MEDIA-SEQUENCE":
 			list.sequence, err = strconv.Atoi(value)
 		case line != "" && line[0] != '#':

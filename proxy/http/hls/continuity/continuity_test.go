@@ -49,6 +49,12 @@ type peer struct {
 	request continuity.Request
 	dead    fingerprint.Full
 	left    map[lb.OriginID]string // the playlists of origins that the stream has left
+	kept    []string               // the URIs in its store
+}
+
+// Has implements [continuity.Store].
+func (p *peer) Has(_ continuity.Request, _ fingerprint.Full, _ int, uri string) bool {
+	return slices.Contains(p.kept, uri)
 }
 
 // cluster returns peers that ask each other.
@@ -62,7 +68,7 @@ func cluster(t rapid.TB, n int) []*peer {
 		p := &peer{t: t, request: continuity.Request{Playlist: "cam", Audience: "all"}}
 		p.Tracker, peers[i] = continuity.New(continuity.Config{
 			Hold: 30 * time.Second, IsUp: func(origin fingerprint.Full) bool { return origin != p.dead },
-			Group: g,
+			Group: g, Store: p,
 		}), p
 	}
 	return peers
@@ -95,12 +101,15 @@ func joined(sections []link.Section) string {
 	return string(text)
 }
 
-// outline is the media sequence and the names of a playlist, with a bar for each discontinuity.
+// outline is the media sequence and the names of a playlist, with a bar for each discontinuity, and "gap"
+// before a segment that players must not load.
 func outline(text string) string {
 	var words []string
 	for line := range strings.FieldsSeq(strings.ReplaceAll(text, "#EXT-X-DISCONTINUITY\n", "|\n")) {
 		line = strings.TrimPrefix(line, "#EXT-X-MEDIA-SEQUENCE:")
-		if line[0] != '#' {
+		if line == "#EXT-X-GAP" {
+			words = append(words, "gap")
+		} else if line[0] != '#' {
 			words = append(words, strings.TrimSuffix(line, ".ts"))
 		}
 	}
@@ -367,6 +376,35 @@ func TestPeersAgreeOnTheNumbers(t *testing.T) {
 			}
 		})
 	})
+}
+
+func TestSegmentThatOnlyAnotherPeerHasKeptIsAGap(t *testing.T) {
+	for name, c := range map[string]struct {
+		dead          fingerprint.Full
+		waiting, next string
+	}{
+		"its origin is down": {a, "5 a5 a6 a7 gap a8 gap a9", "6 a6 a7 gap a8 gap a9 | b0"},
+		"its origin is up":   {fingerprint.Full{}, "5 a5 a6 a7 a8 a9", "6 a6 a7 a8 a9 | b0"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				peers := cluster(t, 2)
+				behind, ahead := peers[0], peers[1]
+
+				behind.kept = []string{"a5.ts", "a6.ts", "a7.ts"}
+				behind.require(a, playlist("a", 5, 8), "5 a5 a6 a7")
+
+				ahead.kept = []string{"a5.ts", "a6.ts", "a7.ts", "a8.ts", "a9.ts"}
+				ahead.require(a, playlist("a", 5, 10), "5 a5 a6 a7 a8 a9")
+
+				behind.dead = c.dead
+				ahead.dead = c.dead
+				behind.require(b, "", c.waiting)
+				behind.require(b, playlist("b", 0, 1), c.next)
+				ahead.require(b, playlist("b", 0, 1), "6 a6 a7 a8 a9 | b0")
+			})
+		})
+	}
 }
 
 func TestPlaylistsAreForgotten(t *testing.T) {

@@ -188,11 +188,16 @@ func (t *Tracker) placeOf(p *playlist, r Request, v *view, s segment) place {
 	if s.Run >= p.lostRuns && p.hasFiles(index) && (p.Former[index].IsPlanned || t.config.IsUp(s.Origin)) {
 		return atOrigin
 	}
-	if t.config.Store != nil && t.config.Store.Has(r, s.Origin, s.Run, s.URI) {
+	if t.isKept(r, s) {
 		return inStore
 	}
 
 	return lost
+}
+
+// isKept reports whether a segment may stay listed without its origin. No player loads a gap.
+func (t *Tracker) isKept(r Request, s segment) bool {
+	return s.IsGap || (t.config.Store != nil && t.config.Store.Has(r, s.Origin, s.Run, s.URI))
 }
 
 // Keeper returns the origin that has written a former run of a stream under a fingerprint, of which only the start

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"math"
+	"slices"
 	"time"
 
 	"srsx/lb/group"
@@ -61,7 +62,7 @@ func (t *Tracker) consult(ctx context.Context, p *playlist, r Request, needed fu
 	audience := p.audienceOf(r)
 	for reply := range callPlaylist.AskEach(ctx, t.config.Group.Holders(Memory, r.Stream), question{r.Playlist, audience}) {
 		if reply.Err == nil {
-			t.adopt(p, audience, reply.Answer)
+			t.adopt(p, r, audience, reply.Answer)
 		}
 	}
 
@@ -70,7 +71,7 @@ func (t *Tracker) consult(ctx context.Context, p *playlist, r Request, needed fu
 	p.asked = time.Now()
 }
 
-func (t *Tracker) adopt(p *playlist, audience string, theirs report) {
+func (t *Tracker) adopt(p *playlist, r Request, audience string, theirs report) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
@@ -103,8 +104,33 @@ func (t *Tracker) adopt(p *playlist, audience string, theirs report) {
 		return
 	}
 	if own := p.views[audience]; own == nil || w.next() > own.next() {
-		t.store(p, audience, &view{window: w, seen: now.Add(-theirs.Age), advanced: now.Add(-theirs.Age)})
+		t.store(p, audience, &view{window: t.withGaps(r, own.stored(), w), seen: now.Add(-theirs.Age), advanced: now.Add(-theirs.Age)})
 	}
+}
+
+// withGaps returns another peer's playlist for the viewers of own, which may be nil. That peer may have listed and kept
+// a segment just before its origin failed. Here the segment keeps its number, but players are told not to load it
+// (draft-pantos-hls-rfc8216bis, section 4.4.4.7).
+func (t *Tracker) withGaps(r Request, own, theirs *window) *window {
+	if own == nil || !t.isKept(r, own.last()) { // a peer that keeps nothing lists no earlier run
+		return theirs
+	}
+
+	w := new(*theirs)
+	w.Segments = slices.Clone(theirs.Segments)
+
+	for i := range w.Segments {
+		s := &w.Segments[i]
+
+		listed := own.between(s.Sequence, s.Sequence+1)
+		if len(listed) > 0 {
+			s.IsGap = listed[0].IsGap
+		} else if s.Sequence >= own.next() {
+			s.IsGap = !t.config.IsUp(s.Origin) && !t.isKept(r, *s)
+		}
+	}
+
+	return w
 }
 
 func (t *Tracker) answer(_ context.Context, q question) (report, error) {

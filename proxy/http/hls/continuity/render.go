@@ -73,6 +73,9 @@ func (s segment) append(text []byte) []byte {
 	for _, line := range s.Inherited {
 		text = append(append(text, line...), '\n')
 	}
+	if s.IsGap {
+		text = append(text, "#EXT-X-GAP\n"...)
+	}
 	text = appendTags(text, s.Tags, "#EXT-X-DISCONTINUITY")
 	if s.Key != "" && s.IV != s.Sequence {
 		text = fmt.Appendf(text, "%s,IV=0x%032x\n", s.Key, s.IV)

@@ -60,10 +60,10 @@ func (t *Tracker) Load(text []byte) {
 		if p == nil {
 			return
 		}
-		t.adopt(p, "", saved.report)
+		t.adopt(p, Request{}, "", saved.report)
 		t.SetLabel(Request{Playlist: name}, saved.Label)
 		for audience, v := range saved.Views {
-			t.adopt(p, audience, report{Numbering: saved.Numbering, Window: v.Window, Age: v.Age, WatchAge: saved.WatchAge})
+			t.adopt(p, Request{}, audience, report{Numbering: saved.Numbering, Window: v.Window, Age: v.Age, WatchAge: saved.WatchAge})
 		}
 	}
 }

@@ -30,6 +30,7 @@ type segment struct {
 
 	Origin fingerprint.Full `json:"origin"`
 	Run    int              `json:"run"`
+	IsGap  bool             `json:"gap,omitempty"` // only another peer has the file; see [Tracker.withGaps]
 }
 
 func (w *window) first() int    { return w.Segments[0].Sequence }
