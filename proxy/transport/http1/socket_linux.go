@@ -41,13 +41,11 @@ func withError(n int, errno unix.Errno) (int, error) {
 
 // SendFile sends a part of a file as the next bytes of the body, without a copy if possible.
 func (w *Writer) SendFile(file File, offset, size int64) error {
-	if !w.conn.plain || w.Length < 0 || !w.HasBody() || w.Editor != nil {
+	if !w.maySendDirect() {
 		return w.Copy(io.NewSectionReader(file, offset, size))
 	}
 
-	w.conn.raw.sendsMore = size > 0
-	err := w.Flush()
-	w.conn.raw.sendsMore = false
+	err := w.flushBefore(size)
 	if err != nil {
 		return err
 	}
@@ -61,6 +59,34 @@ func (w *Writer) SendFile(file File, offset, size int64) error {
 
 		return withError(int(n), errno)
 	})
+}
+
+// Send writes and flushes the next bytes of the body. Many of them go to the socket without a copy into the buffer.
+func (w *Writer) Send(p []byte) error {
+	if len(p) <= bufferSize || !w.maySendDirect() {
+		_, err := w.Write(p)
+		return cmp.Or(err, w.Flush())
+	}
+
+	err := w.flushBefore(int64(len(p)))
+	if err != nil {
+		return err
+	}
+
+	return w.sendDirect(len(p), func(fd, left int) (int, error) { return writeNow(uintptr(fd), p[len(p)-left:]) })
+}
+
+func (w *Writer) maySendDirect() bool {
+	return w.conn.plain && w.Length >= 0 && w.HasBody() && w.Editor == nil
+}
+
+// flushBefore lets the head share a packet with the next size bytes.
+func (w *Writer) flushBefore(size int64) error {
+	w.conn.raw.sendsMore = size > 0
+	err := w.Flush()
+	w.conn.raw.sendsMore = false
+
+	return err
 }
 
 // relayBody sends the rest of a body, of which nothing is buffered if its length is known. It

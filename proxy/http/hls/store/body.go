@@ -9,21 +9,31 @@ import (
 )
 
 // maxHeapBody bounds a body in the heap. A longer one goes into a file, which the kernel can send
-// without a copy and the garbage collector ignores.
+// without a copy and the garbage collector ignores, or into a buffer; see [Item.useBuffer].
 const maxHeapBody = 64 << 10 // bytes
 
 // body is the bytes of an item so far. Written bytes never change, so a reader takes a copy of this value.
 type body struct {
-	heap  []byte
+	heap  []byte   // or the start of the item's buffer
 	file  *os.File // nil: all is in heap
 	size  int64    // so far
 	total int64    // final size; -1: unknown
 }
 
+// spare returns the memory that the next bytes will take, so that they can be read into it without a copy.
+func (b *body) spare() []byte { return b.heap[len(b.heap):cap(b.heap)] }
+
 // append adds bytes. dir is for the file of a long body; empty: memory.
 func (b *body) append(p []byte, dir string) (err error) {
+	if spare := b.spare(); len(p) > 0 && len(spare) > 0 && &p[0] == &spare[0] {
+		b.heap = b.heap[:len(b.heap)+len(p)]
+		b.size += int64(len(p))
+
+		return nil
+	}
+
 	needed := max(b.size+int64(len(p)), b.total)
-	if needed <= maxHeapBody {
+	if needed <= int64(max(maxHeapBody, cap(b.heap))) {
 		b.heap = append(slices.Grow(b.heap, int(needed-b.size)), p...)
 		b.size += int64(len(p))
 
@@ -64,10 +74,23 @@ func (r bodyReader) ReadAt(p []byte, offset int64) (int, error) {
 	case err != nil:
 		return 0, err
 	case written.file == nil:
-		return copy(p, written.heap[offset:]), nil
+		return r.item.copyIfHeld(p, written.heap[offset:])
 	default:
 		return written.file.ReadAt(p[:min(int64(len(p)), written.size-offset)], offset)
 	}
+}
+
+// copyIfHeld copies a part of the body unless its buffer may be gone. For several ranges, [net/http.ServeContent] reads in
+// a goroutine that can outlast the request.
+func (i *Item) copyIfHeld(to, part []byte) (int, error) {
+	i.cache.mu.Lock()
+	defer i.cache.mu.Unlock()
+
+	if i.readers == 0 {
+		return 0, os.ErrClosed
+	}
+
+	return copy(to, part), nil
 }
 
 // newTemporary creates a file in dir and unlinks it.

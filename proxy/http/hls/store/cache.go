@@ -21,6 +21,8 @@ const (
 	// One item may take 1/itemShare of the cache. Ten seconds at 25 Mbit/s are an eighth of 256 MB.
 	itemShare = 4
 	itemCost  = 1 << 10 // bytes of an item besides its body, unless key and metadata take more
+	// Buffers that wait for their next use may take 1/idleShare of the size, beside it.
+	idleShare = 32
 	// errorTTL is how long a failed fetch is cached, so that a burst of retries costs one fetch.
 	errorTTL = time.Second
 )
@@ -40,6 +42,7 @@ type Cache struct {
 	Space
 
 	fetching sync.WaitGroup
+	buffers  buffers
 
 	// mu guards the rest, and all items.
 	mu    sync.Mutex
@@ -51,7 +54,7 @@ type Cache struct {
 
 // NewCache returns an empty cache.
 func NewCache(config Space) *Cache {
-	return &Cache{Space: config, items: make(map[string]*Item)}
+	return &Cache{Space: config, buffers: buffers{limit: int(config.Size / idleShare)}, items: make(map[string]*Item)}
 }
 
 // MaxItemSize returns the limit for one body, in bytes.
@@ -209,7 +212,7 @@ func (c *Cache) victim(growing *Item) *Item {
 // held.
 func (c *Cache) remove(item *Item) {
 	if item.readers == 0 {
-		_ = item.file.Close() // it may be nil, or closed
+		c.freeBody(item)
 	}
 	if item.element == nil {
 		return
@@ -224,8 +227,20 @@ func (c *Cache) remove(item *Item) {
 	c.used -= item.cost
 }
 
+// freeBody may be called twice. c.mu is held.
+func (c *Cache) freeBody(item *Item) {
+	_ = item.file.Close() // it may be nil, or closed
+
+	if item.buffer != nil {
+		c.buffers.giveBack(item.buffer)
+		item.buffer = nil
+		item.body = body{}
+	}
+}
+
 // Close ends all fetches and frees all items. They must have no readers.
 func (c *Cache) Close() {
 	c.SetAside(c.Size)
 	c.fetching.Wait()
+	c.buffers.trim()
 }

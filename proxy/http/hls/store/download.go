@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"slices"
 	"strings"
@@ -37,7 +36,7 @@ func Download(ctx context.Context, item *Item, meta any, ttl time.Duration, resp
 	defer copyBuffers.Put(buffer)
 
 	for try := 1; ; try++ {
-		_, copyErr := io.CopyBuffer(item, response, buffer[:])
+		copyErr := item.readFrom(response, buffer[:])
 		response.Close()
 		if !http1.IsOriginFailure(copyErr) || size < 0 || try == maxTries || ctx.Err() != nil {
 			return copyErr

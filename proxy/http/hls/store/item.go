@@ -27,6 +27,7 @@ type Item struct {
 	expires  time.Time
 	removal  *time.Timer // see removeOnExpiry; may be nil
 	cost     int64       // bytes
+	buffer   []byte      // see useBuffer; may be nil
 }
 
 // content is an item at one moment.
@@ -90,10 +91,54 @@ func (i *Item) Write(p []byte) (int, error) {
 		return 0, cmp.Or(err, ErrEvicted)
 	}
 
-	c.charge(i, int64(len(p)))
+	if i.buffer == nil {
+		c.charge(i, int64(len(p)))
+	}
+
 	i.wake()
 
 	return len(p), nil
+}
+
+// useBuffer makes a body of some bytes go into reused memory, and not into a file. That is cheaper to fill, but each
+// reader costs a copy. Only a fetch of [Cache.Put] may call it, which holds the item until its end.
+func (i *Item) useBuffer(size int64) {
+	c := i.cache
+	if size <= maxHeapBody || size > c.MaxItemSize() {
+		return
+	}
+
+	buffer := c.buffers.take(int(size))
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	i.buffer = buffer
+	i.heap = buffer[:0]
+	if i.element != nil {
+		c.charge(i, int64(len(buffer)))
+	}
+}
+
+// readFrom writes a body up to its end. scratch is for bytes that cannot be read straight into their place.
+func (i *Item) readFrom(from io.Reader, scratch []byte) error {
+	for {
+		written := i.now().body
+		into := written.spare()
+		if len(into) == 0 {
+			into = scratch
+		}
+
+		n, readErr := from.Read(into)
+
+		_, err := i.Write(into[:n])
+		if err != nil || errors.Is(readErr, io.EOF) {
+			return err
+		}
+		if readErr != nil {
+			return readErr
+		}
+	}
 }
 
 // fill runs the item's fetch, and records and returns its error.

@@ -195,6 +195,10 @@ func (f *File) fill(ctx context.Context, item *Item, _ any) error {
 	f.Header = SharedHeader(response)
 	f.setsCookie = response.Header.Get("Set-Cookie") != ""
 
+	if !f.store.Streams.HasCache { // so it is sent once, unless its origin fails
+		item.useBuffer(response.Length)
+	}
+
 	err = Download(ctx, item, f, 0, response, f.get)
 	if errors.Is(err, ErrTooLong) || !f.store.reserve(f.shelf, item.now().size) { // MediaMTX announces no length
 		return errNotKept

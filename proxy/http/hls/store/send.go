@@ -1,7 +1,6 @@
 package store
 
 import (
-	"cmp"
 	"io"
 	"net/http"
 	"strings"
@@ -68,8 +67,7 @@ func (r bodyReader) send(w *http1.Writer, start, end int64) error {
 		if written.file != nil {
 			err = w.SendFile(http1.File{File: written.file, IsInMemory: r.item.cache.Dir == ""}, start, next-start)
 		} else {
-			_, err = w.Write(written.heap[start:next])
-			err = cmp.Or(err, w.Flush())
+			err = w.Send(written.heap[start:next])
 		}
 		if err != nil {
 			return err

@@ -162,6 +162,8 @@ func (s *Store) remove(f *File) {
 
 // Sweep frees the files that have expired, and those of playlists without viewers.
 func (s *Store) Sweep(now time.Time) {
+	s.Cache.buffers.trim() // first, so that the next downloads get those of the files below
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 

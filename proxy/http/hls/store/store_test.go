@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"path"
 	"runtime"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -105,6 +106,40 @@ func TestSegmentOutlivesTheOnlyOrigin(t *testing.T) {
 		if got := s.get(t, "Range", "bytes=1-2"); got != "ed" {
 			t.Errorf("a range of the segment = %q", got)
 		}
+	}
+}
+
+// The segment is longer than the buffers of a socket, so it is sent in several steps.
+func TestLongSegmentIsKeptWhole(t *testing.T) {
+	t.Parallel()
+
+	var text strings.Builder
+	for n := range 1 << 20 {
+		fmt.Fprintln(&text, n)
+	}
+
+	want := text.String()
+	s := watch(t, 0, func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/live/s-1.ts" {
+			httpporttest.Playlist("media")(w, r)
+			return
+		}
+
+		http.ServeContent(w, r, "", time.Time{}, strings.NewReader(want))
+	})
+
+	for _, when := range []string{"with", "without"} {
+		_, got := s.Do(t, http.MethodGet, "/live/"+s.links[0])
+		if got != want {
+			t.Errorf("%s its origin, the segment has %d bytes; want the origin's %d", when, len(got), len(want))
+		}
+
+		s.Origin.Kill()
+	}
+
+	_, got := s.Do(t, http.MethodGet, "/live/"+s.links[0], "Range", "bytes=100000-199999")
+	if got != want[100000:200000] {
+		t.Errorf("a range has %d bytes; want the origin's 100000", len(got))
 	}
 }
 
