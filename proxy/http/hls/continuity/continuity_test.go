@@ -383,7 +383,7 @@ func TestSegmentThatOnlyAnotherPeerHasKeptIsAGap(t *testing.T) {
 		dead          fingerprint.Full
 		waiting, next string
 	}{
-		"its origin is down": {a, "5 a5 a6 a7 gap a8 gap a9", "6 a6 a7 gap a8 gap a9 | b0"},
+		"its origin is down": {a, "5 a5 a6 a7", "6 a6 a7 gap a8 gap a9 | b0"},
 		"its origin is up":   {fingerprint.Full{}, "5 a5 a6 a7 a8 a9", "6 a6 a7 a8 a9 | b0"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -112,7 +112,7 @@ func (t *Tracker) adopt(p *playlist, r Request, audience string, theirs report) 
 // a segment just before its origin failed. Here the segment keeps its number, but players are told not to load it
 // (draft-pantos-hls-rfc8216bis, section 4.4.4.7).
 func (t *Tracker) withGaps(r Request, own, theirs *window) *window {
-	if own == nil || !t.isKept(r, own.last()) { // a peer that keeps nothing lists no earlier run
+	if own == nil || own.next() <= theirs.first() || !t.isKept(r, own.last()) { // this peer has none of its segments
 		return theirs
 	}
 

@@ -15,6 +15,9 @@ import (
 // render writes the playlist for a viewer with that hls_ctx.
 func (w *window) render(context string) (sections []link.Section) {
 	const minVersion = 3 // has IV and fractions of seconds
+
+	w = w.withoutLastGaps()
+
 	first := w.Segments[0]
 	first.Marked = first.Marked && first.Discontinuity > 0
 	if first.Marked {
@@ -46,6 +49,16 @@ func (w *window) render(context string) (sections []link.Section) {
 	text = appendTags(text, w.Trailer, "")
 	finish(w.last())
 	return sections
+}
+
+// withoutLastGaps holds gaps back until a segment follows them. Shaka Player 5 stops for good at one that has no successor.
+func (w *window) withoutLastGaps() *window {
+	for len(w.Segments) > 1 && w.last().IsGap {
+		w = new(*w)
+		w.Segments = w.Segments[:len(w.Segments)-1]
+	}
+
+	return w
 }
 
 var contextParameter = regexp.MustCompile(`hls_ctx=[^&"\s]*`)
