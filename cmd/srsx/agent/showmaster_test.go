@@ -111,6 +111,19 @@ func (l ladder) end() {
 	waittest.Eventually(l.t, "the show's end", func() bool { return !l.proxy.Placements(l.t)["__defaultVhost__/live/low"].Publishing })
 }
 
+// The placement learns of the encoder's end a little later.
+func TestNewGuestGetsNoPlaylistAfterStreamEnd(t *testing.T) {
+	t.Parallel()
+	atLadder(t, ticketsFor("live/low"), func(l ladder) {
+		l.begin()
+		runWithNotes(l.t, l.proxy, "stream", "end", "live/low", "-yes")
+
+		if l.opens("/live/low.m3u8?" + ticketFor("live/low", time.Now().Add(2*time.Hour))) {
+			l.t.Error("a guest of the next show gets the playlist of the last")
+		}
+	})
+}
+
 func TestOpenMasterNeverOpensAGuardedRendition(t *testing.T) {
 	t.Parallel()
 	atLadder(t, ticketsFor("live/low"), func(l ladder) {

@@ -143,7 +143,7 @@ func (g *gate) showOf(stream lb.Stream) show.Show {
 	}
 
 	latest := g.shows.Latest(stream)
-	latest.IsOver = !g.isPublished(stream)
+	latest.IsOver = !g.isPublished(stream) || g.shows.IsClosed(stream)
 
 	return latest
 }

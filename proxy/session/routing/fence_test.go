@@ -201,6 +201,39 @@ func TestShowWithoutTheLogOutlastsARestart(t *testing.T) {
 	})
 }
 
+// A frozen encoder takes seconds to close, and its stream stays published for that long.
+func TestEndedShowIsOverBeforeItsEncoderHasLeft(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := startCutOffPeer(t, routing.Config{})
+		encoder, _ := p.open(t, true)
+
+		var hasReturned atomic.Bool
+		go func() {
+			_, _, _ = p.router.EndShow(t.Context(), stream)
+			hasReturned.Store(true)
+		}()
+		time.Sleep(time.Second)
+
+		guest, err := p.open(t, false)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if !show.Parse(guest.Permit().Show()).IsOver {
+			t.Error("a new guest is admitted to the show that has ended")
+		}
+		if hasReturned.Load() {
+			t.Error("EndShow has returned while the origin still has the encoder")
+		}
+
+		encoder.End(nil)
+		synctest.Wait()
+
+		if !hasReturned.Load() {
+			t.Error("EndShow still waits")
+		}
+	})
+}
+
 func TestStreamThatBypassesThePeersHasNoShowToEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newCutOffPeer(t, routing.Config{})

@@ -204,15 +204,21 @@ func (r *Router) EndShow(ctx context.Context, stream lb.Stream) (hadEncoder bool
 	return slices.ContainsFunc(replies, func(reply group.Reply[bool]) bool { return reply.Answer }), gaps, err
 }
 
-func (r *Router) answerEndShow(stream lb.Stream) (hadEncoder bool) {
-	for _, e := range r.OfStream(stream) {
-		if e.Request.Publish {
-			hadEncoder = true
-			r.End(e.ID, proxy.ErrShowEnded)
-		}
+// answerEndShow waits until the encoder is gone. Until then, its origin gives the last pictures to a new viewer.
+func (r *Router) answerEndShow(ctx context.Context, stream lb.Stream) (hadEncoder bool, _ error) {
+	encoders := slices.DeleteFunc(r.OfStream(stream), func(e *sessions.Entry) bool { return !e.Request.Publish })
+	for _, e := range encoders {
+		r.End(e.ID, proxy.ErrShowEnded)
 	}
 
 	r.endGrace(stream, func(*grace) bool { return true })
 
-	return hadEncoder
+	for _, e := range encoders {
+		err := r.AwaitEnd(ctx, e.ID)
+		if err != nil {
+			return false, err
+		}
+	}
+
+	return len(encoders) > 0, nil
 }

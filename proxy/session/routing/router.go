@@ -59,7 +59,7 @@ func New(balancer lb.Balancer, config Config) *Router {
 		upstream: config.Upstream, shows: config.Shows, remote: config.Remote,
 	}
 	callNextShow.Handle(config.Group, r.answerNextShow)
-	callEndShow.Serve(config.Group, r.answerEndShow)
+	callEndShow.Handle(config.Group, r.answerEndShow)
 	callShowsOnAir.Serve(r.config.Group, r.answerShowsOnAir)
 	if config.PublishersAt != nil {
 		r.gate.fence.Store(&showFence{})

@@ -3,6 +3,7 @@ package show
 import (
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"srsx/lb"
@@ -22,6 +23,9 @@ const (
 	free    phase = "free"   // it began while its stream was open to all
 )
 
+// stateSuffix follows the key of the show's own row.
+const stateSuffix = "/state"
+
 // state is that row. Its value is "TIME SHOW PHASE ENCODER", so the newer is the greater.
 type state struct {
 	key     string
@@ -40,7 +44,7 @@ func (r *Register) SetBreak(longest time.Duration) {
 
 // stateOf returns the state of the latest show with a key. An earlier release may have begun one, and left the row.
 func (r *Register) stateOf(key string) state {
-	s := state{key: key + "/state"}
+	s := state{key: key + stateSuffix}
 	if value := r.get(s.key); value != "" {
 		_, _ = fmt.Sscan(value, &s.since, &s.show, &s.phase, &s.encoder) // the encoder may be missing
 	}
@@ -110,7 +114,15 @@ func (r *Register) Close(ctx context.Context, stream lb.Stream) error {
 	return r.replace(ctx, ended)
 }
 
-// IsClosed reports whether Close has ended the latest show of a stream.
+// IsClosed reports whether Close has ended the latest show of a stream. That show is over at once, although its encoder
+// may take seconds to leave.
 func (r *Register) IsClosed(stream lb.Stream) bool {
-	return r.HasShows() && r.stateOf(keyOf(stream)).phase == closed
+	if !r.HasShows() {
+		return false
+	}
+
+	key := keyOf(stream)
+	mayBeClosed := strings.Contains(r.get(key+stateSuffix), string(closed)) // each HLS request asks, and this is cheap
+
+	return mayBeClosed && r.stateOf(key).phase == closed
 }

@@ -74,7 +74,7 @@ func NewRegister(store lb.Store, peers *group.Group, guard Guard, log *slog.Logg
 }
 
 // Latest returns the latest show of a stream. IsOver is set for each show that is known, because only the caller has
-// the placement. It must clear that for a published stream.
+// the placement. It must clear that for a published stream, unless [Register.IsClosed].
 func (r *Register) Latest(stream lb.Stream) Show {
 	if !r.HasShows() {
 		return Show{}

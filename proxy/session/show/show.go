@@ -61,7 +61,7 @@ func (id ID) key() string {
 // Show is the latest show of a stream. The zero value means that none is known. One without an ID can be over too.
 type Show struct {
 	ID     ID   `json:"id,omitempty"`
-	IsOver bool `json:"over,omitempty"` // the stream has no publisher
+	IsOver bool `json:"over,omitempty"` // the stream has no publisher, or the operator has ended the show
 
 	Began time.Time `json:"-"` // by the clock of the encoder's peer; zero if upstream has named the show
 }

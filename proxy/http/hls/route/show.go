@@ -25,7 +25,7 @@ func (s *Streams) LatestShow(of ShowRef) show.Show {
 	}
 
 	latest := s.Shows.Latest(of.stream)
-	latest.IsOver = latest.IsOver && !s.IsPublished(of.stream)
+	latest.IsOver = latest.IsOver && (!s.IsPublished(of.stream) || s.Shows.IsClosed(of.stream))
 
 	return latest
 }
