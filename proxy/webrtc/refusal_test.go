@@ -47,6 +47,49 @@ func TestBadRequestsGetOneClearError(t *testing.T) {
 	}
 }
 
+// An edge sends its next offers on the connection of its last DELETE, which may have waited for a hung origin.
+func TestSlowDeleteLeavesItsConnectionUsable(t *testing.T) {
+	t.Parallel()
+
+	const bodyTimeout = time.Second
+
+	o := startOrigin(t, "o")
+	s := serve(t, func(c *webrtc.Config) { c.BodyTimeout = bodyTimeout }, o)
+	location := s.call(t, http.MethodPost, whip, offer).header.Get("Location")
+
+	o.setScript(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodDelete {
+			time.Sleep(2 * bodyTimeout)
+		}
+
+		answerLikeSRS(w, r)
+	})
+
+	conn, err := net.Dial("tcp", strings.TrimPrefix(s.url, "http://"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+
+	in := bufio.NewReader(conn)
+	send := func(method, target, body string) (status int) {
+		_, _ = fmt.Fprintf(conn, "%s %s HTTP/1.1\r\nHost: h\r\nContent-Length: %d\r\n\r\n%s", method, target, len(body), body)
+
+		response, err := http.ReadResponse(in, nil)
+		if err != nil {
+			t.Fatalf("%s: %v", method, err)
+		}
+		defer response.Body.Close()
+
+		return response.StatusCode
+	}
+
+	send(http.MethodDelete, location, "")
+	if status := send(http.MethodPost, whip, offer); status != http.StatusCreated {
+		t.Errorf("the next offer gets %d", status)
+	}
+}
+
 // An oversized body is refused by its Content-Length, or once the limit has been read.
 func TestLongBodiesAreRefused(t *testing.T) {
 	t.Parallel()

@@ -181,11 +181,20 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if err == nil {
 		err = s.serve(w, r)
 	}
-	// A body timeout cancels the context too, although the client is still there.
-	if err != nil && (r.Context().Err() == nil || errors.Is(err, errBody)) {
-		s.refusals.Log(s.config.Trusted.ClientOf(r), err)
-		proxy.RefusalOf(err).Write(w)
+	if err == nil {
+		return
 	}
+
+	// A body timeout cancels the context too, although the client is still there.
+	isCanceled := r.Context().Err() != nil
+	if !isCanceled || errors.Is(err, errBody) {
+		s.refusals.Log(s.config.Trusted.ClientOf(r), err)
+	}
+	if isCanceled { // net/http would cancel each further request of the connection too
+		w.Header().Set("Connection", "close")
+	}
+
+	proxy.RefusalOf(err).Write(w)
 }
 
 func (s *Server) serve(w http.ResponseWriter, r *http.Request) error {
@@ -213,6 +222,9 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) error {
 
 // readBody reads a request body within the size and time limits.
 func (s *Server) readBody(w http.ResponseWriter, r *http.Request) ([]byte, error) {
+	if r.ContentLength == 0 { // only the end of a body would clear the deadline
+		return nil, nil
+	}
 	if r.ContentLength > maxBody {
 		w.Header().Set("Connection", "close") // and do not read it
 		return nil, errTooLong
