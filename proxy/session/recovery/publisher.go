@@ -132,4 +132,12 @@ func (s *Snapshot) mayReturn(waited time.Duration) bool {
 	}
 }
 
-func (s *Snapshot) maxMediaWait() time.Duration { return s.Grace + s.PlaceTimeout + keyFrameWait }
+// maxMediaWait is longer while the stream has an encoder, whose line may be down.
+func (s *Snapshot) maxMediaWait() time.Duration {
+	wait := s.Grace + s.PlaceTimeout
+	if seen := &s.Memory.publication; seen.isOnAir && !seen.isFound {
+		wait = max(wait, encoderPause)
+	}
+
+	return wait + keyFrameWait
+}

@@ -28,6 +28,21 @@ func TestUnpublishEndsTheWaitOnlyAfterTheFailoverHasBroughtMedia(t *testing.T) {
 	}
 }
 
+// The encoder's line may be down while its origin fails. It is still connected, and TCP will deliver its media.
+func TestPlayerOutwaitsAnOutageOfTheEncodersLine(t *testing.T) {
+	w := newWorld(recovery.Lost)
+	failing(w)
+	w.machine.Next(&w.Snapshot, nil)
+
+	placedOnB(w)
+	atB(w)
+	w.Observe()
+
+	if waited := w.awaitPublisher().Round(time.Second); waited != 40*time.Second {
+		t.Errorf("the player waited %s; want 30 s for TCP and 10 s for a key frame", waited)
+	}
+}
+
 // awaitPublisher returns how long the player waits before it asks the peers, or ends.
 func (w *world) awaitPublisher() time.Duration {
 	began := w.Now

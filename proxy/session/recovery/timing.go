@@ -27,6 +27,9 @@ const (
 	channelWait   = 500 * time.Millisecond
 	keyFrameWait  = 10 * time.Second       // x264's default interval at 25 frames a second
 	evictionPoll  = 200 * time.Millisecond // asks other peers; also lets the origin free the name
+	// encoderPause is how long an encoder's media stays away after an outage of 15 s, the longest of the promises.
+	// TCP doubles its timeout meanwhile (RFC 6298 section 5.5).
+	encoderPause = 30 * time.Second
 	// takeoverTime is how old a publisher's session may be when the origin closes the players of the one before.
 	// WebRTC needs handshakes first, and MediaMTX then waits up to 2 s for the tracks.
 	takeoverTime = 3 * time.Second
