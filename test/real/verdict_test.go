@@ -99,6 +99,9 @@ func (p *performance) faults() (all []fault) {
 			if v.protocol == webRTC && slices.Contains(v.rows, ownPeerRow) && got[cuts] == 0 {
 				got[lost] -= got[pause] // its peer was back before it gave up; a reconnect would skip the same time
 			}
+			if by == ts && alone[cuts] > 0 { // promises.md excludes these cuts, which the origin alone has too
+				got[cuts] = max(got[cuts]-float64(strings.Count(log, misreadPicture)), 0)
+			}
 			for m, limit := range p.afterOutage(p.limits(v), alone) {
 				if got[m] <= limit {
 					continue
