@@ -69,6 +69,8 @@ type Config struct {
 	// Guarded reports whether any client needs permission. A query then cannot select another path
 	// at the origin. Default: none does.
 	Guarded func() bool
+	// GuardsPlaying is that of [relay.Config].
+	GuardsPlaying func() bool
 
 	// Candidates are the public addresses of the media port; see [ParseCandidate]. Default: the
 	// address that the client used, and those of this host.
@@ -149,7 +151,7 @@ func NewServer(config Config) *Server {
 	}
 	s.Relay = relay.New(relay.Config{
 		Opener: config.Opener, Finder: config.Finder, Key: s.routeKey, Group: config.Group, Predecessor: config.Predecessor,
-		Keys: config.Keys, Recheck: config.Recheck, Ended: s.endAtOrigin, Log: config.Log,
+		Keys: config.Keys, Recheck: config.Recheck, GuardsPlaying: config.GuardsPlaying, Ended: s.endAtOrigin, Log: config.Log,
 	})
 	if config.Edge != nil {
 		s.pulls = s.newPulls()

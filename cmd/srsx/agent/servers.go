@@ -202,7 +202,8 @@ func (a *agent) startWebRTC(ctx context.Context) (err error) {
 		Candidates: a.config.Candidates(), Bound: bound, Port: a.listeners.Port("rtc"), ViewerID: a.viewerID(), Keys: a.guard.Keys(),
 		Recheck: a.guard.Recheck, Profiles: a.kinds, Adviser: a.adviser, Credentials: a.kinds.CredentialsOf, Uplink: &a.uplink,
 		PathsOf: a.whipPaths, Log: a.log, Monitor: &a.board, UpstreamQuery: a.config.UpstreamQuery, Guarded: a.router.GuardsAny,
-		Group: a.peers, HidesClients: a.config.HideClients, StrictCORS: a.config.StrictCORS, TerminatesWHIP: a.config.WHIPTerminate,
+		GuardsPlaying: a.router.GuardsPlaying,
+		Group:         a.peers, HidesClients: a.config.HideClients, StrictCORS: a.config.StrictCORS, TerminatesWHIP: a.config.WHIPTerminate,
 	}
 	if a.predecessor != nil {
 		cfg.Predecessor = a.predecessor.Ask

@@ -47,6 +47,10 @@ type flow struct {
 	bytesIn  atomic.Int64 // not yet reported to the session
 	bytesOut atomic.Int64
 
+	isStray      atomic.Bool // it is a player without a session; see hold.go
+	strayBytes   int64       // bytesOut at the last sweep
+	strayMediaAt int64       // when that last changed, by Relay.clock
+
 	player    playerObserver
 	publisher atomic.Pointer[publisherObserver] // nil unless a publisher's flow has its session
 
@@ -234,9 +238,14 @@ func (f *flow) adopt(session proxy.Session) bool {
 		f.unwatch = context.AfterFunc(session.Context(), func() { f.end(nil) })
 	}
 	f.mu.Unlock()
+
 	if closed {
 		session.End(reason)
 	}
+	if session.Context().Err() == nil { // else the router has just refused it the present show
+		f.isStray.Store(false)
+	}
+
 	return !closed
 }
 
@@ -271,6 +280,7 @@ func (r *Relay) addFlow(t Ticket, up upstream) *flow {
 	_, local := up.(localUpstream)
 	f := &flow{relay: r, upstream: up, local: local, ticket: t, done: make(chan struct{})}
 	f.lastSeen.Store(r.clock.Load())
+	f.strayMediaAt = r.clock.Load()
 	r.mu.Lock()
 	if other := r.flows[t.ID]; other != nil {
 		r.addUfragLocked(other, t.Ufrag, t.Password)
@@ -291,6 +301,7 @@ func (r *Relay) addFlow(t Ticket, up upstream) *flow {
 	r.addUfragLocked(f, t.Ufrag, t.Password)
 	e := r.takePendingLocked(t)
 	f.needsSession = e == nil
+	f.isStray.Store(f.needsSession && !t.Publish)
 	err := f.startUpstream()
 	r.mu.Unlock()
 
@@ -333,6 +344,7 @@ func (f *flow) sweep(now int64) {
 		f.report(session)
 	} else {
 		f.endIfRevoked()
+		f.endIfStranded(now)
 	}
 	alertAt := f.alertAt.Load()
 	switch {

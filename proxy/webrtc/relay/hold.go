@@ -7,27 +7,35 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/lb/jobs"
 	"srsx/proxy"
 	"srsx/proxy/panics"
 )
 
 const (
-	holdRetry  = 5 * time.Second
-	maxHolding = 64 // concurrent attempts
+	minHoldRetry = 250 * time.Millisecond
+	maxHoldRetry = 5 * time.Second
+	maxHolding   = 64 // concurrent attempts
+
+	// strayTimeout is how long a player may have neither a session nor media.
+	strayTimeout = 6 * time.Second
 )
 
 // hold opens a session for a flow that was signalled at another peer or before a restart. The
-// session holds the stream and makes the flow visible to operators. Media does not wait for it.
+// session holds the stream and makes the flow visible to operators. Only guarded media waits for it.
 func (f *flow) hold() {
 	defer panics.Recover(f.abort)
+
 	r := f.relay
+	backoff := jobs.Backoff{Min: minHoldRetry, Max: maxHoldRetry}
+
 	for !f.tryHold() {
 		select {
 		case <-f.done:
 			return
 		case <-r.ctx.Done():
 			return
-		case <-time.After(holdRetry):
+		case <-time.After(backoff.Next()):
 		}
 	}
 }
@@ -70,6 +78,29 @@ func (f *flow) tryHold() bool {
 	}
 	f.adopt(session)
 	return true
+}
+
+// withholdsMedia reports whether the flow is a player that the router has yet to admit. Origins keep their players from
+// one show to the next, and only a session is checked for that.
+func (f *flow) withholdsMedia() bool {
+	guards := f.relay.config.GuardsPlaying
+
+	return f.isStray.Load() && guards != nil && guards()
+}
+
+// endIfStranded ends a player without a session whose media has stopped, so that it connects again. Its stream may be at
+// another origin by now. Only the sweep calls it.
+func (f *flow) endIfStranded(now int64) {
+	if sent := f.bytesOut.Load(); sent != f.strayBytes {
+		f.strayBytes = sent
+		f.strayMediaAt = now
+	}
+
+	if f.isStray.Load() && now-f.strayMediaAt > int64(strayTimeout) {
+		t := f.currentTicket()
+		f.relay.config.Log.Info("WebRTC media ended", "kind", t.Kind, "origin", t.Origin, "reason", "the viewer has neither a session nor media")
+		f.relay.endLocal(t.ID)
+	}
 }
 
 // completeTicket fills in what a ufrag omits: from a peer, or else from the placements.

@@ -1,8 +1,10 @@
 package relay
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
+	"net/netip"
 	"strconv"
 	"strings"
 	"sync"
@@ -45,6 +47,63 @@ func TestFlowOfAnotherPeerCountsAgainstLimits(t *testing.T) {
 	b := newFixture(t, "127.0.0.1:0", Config{})
 	b.lb.refuse(fmt.Errorf("open: %w", &proxy.LimitError{Limit: "sessions per address"}))
 	b.client(t).send(check(t, b.ticket(true)))
+	requireNoState(t, b)
+}
+
+// joinUnplaced connects a player whose stream has left its origin, as after a restart of its peer.
+func (b *fixture) joinUnplaced(t *testing.T) (c *client, at netip.AddrPort) {
+	t.Helper()
+
+	b.lb.mu.Lock()
+	clear(b.lb.placed)
+	b.lb.mu.Unlock()
+
+	c = b.client(t)
+
+	return c, b.join(t, c, b.ticket(false))
+}
+
+// The next show may begin at that origin.
+func TestGuardedMediaWaitsForTheSession(t *testing.T) {
+	b := newFixture(t, "127.0.0.1:0", Config{GuardsPlaying: func() bool { return true }})
+	c, at := b.joinUnplaced(t)
+
+	handshake := append([]byte{22}, random(20)...)
+	b.originSends(t, at, media(100))
+	b.originSends(t, at, handshake)
+	if got, _ := receive(t, c.conn); !bytes.Equal(got, handshake) {
+		t.Fatal("a player without a session gets media")
+	}
+
+	b.lb.place(stream)
+	waittest.Eventually(t, "the admitted player gets media", func() bool {
+		b.originSends(t, at, media(100))
+		b.originSends(t, at, handshake)
+		got, _ := receive(t, c.conn)
+
+		return !bytes.Equal(got, handshake)
+	})
+}
+
+func TestPlayerWithoutASessionEndsWithItsMedia(t *testing.T) {
+	b := newFixture(t, "127.0.0.1:0", Config{})
+	c, at := b.joinUnplaced(t)
+
+	for range 3 {
+		b.originSends(t, at, media(100))
+		b.originSends(t, at, media(100)) // by its arrival, the first is counted
+		receive(t, c.conn)
+		receive(t, c.conn)
+
+		b.advance(strayTimeout - time.Second)
+		b.sweepNow()
+	}
+
+	for range 2 {
+		b.advance(strayTimeout + time.Second)
+		b.sweepNow()
+	}
+
 	requireNoState(t, b)
 }
 

@@ -68,6 +68,8 @@ type Config struct {
 	Keys streamkey.Keys // default: none
 	// Recheck returns why the media of a grant must end, or nil. Default: it never must.
 	Recheck func(grant proxy.Grant, publish bool) error
+	// GuardsPlaying reports whether players need permission. Default: they do not.
+	GuardsPlaying func() bool
 
 	// CloseNotifyWait is how long an origin can still reach a client that must leave it; default 1 s. MediaMTX
 	// answers Ended with a DTLS close_notify. OBS reconnects after that, but stops after a refused check.

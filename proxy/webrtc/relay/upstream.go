@@ -157,7 +157,13 @@ func (f *flow) fromOrigin(b []byte, _ datagram.Path, out *datagram.Sender) {
 		f.relay.drops.count(dropLong)
 		return
 	}
-	switch kindOf(b) {
+
+	kind := kindOf(b)
+	if kind == kindMedia && f.withholdsMedia() {
+		return
+	}
+
+	switch kind {
 	case kindSTUN:
 		f.stunFromOrigin(b, out)
 	case kindMedia, kindDTLS:
