@@ -91,10 +91,11 @@ func growReadBuffer(at net.Addr) {
 	}
 }
 
-// Close stops the origin and shuts down its connections.
+// Close stops the origin and shuts down its connections. The TCP port goes first: a peer takes a shutdown for a kick
+// while the origin still passes its health check.
 func (o *Origin) Close() {
-	o.srt.Close()
 	_ = o.tcp.Close()
+	o.srt.Close()
 	o.done.Wait()
 }
 
