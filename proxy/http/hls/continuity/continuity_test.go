@@ -407,6 +407,23 @@ func TestSegmentThatOnlyAnotherPeerHasKeptIsAGap(t *testing.T) {
 	}
 }
 
+func TestGapStaysOneAtAThirdPeer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		peers := cluster(t, 3)
+		first, second, ahead := peers[0], peers[1], peers[2]
+
+		for _, p := range []*peer{first, second} {
+			p.kept = []string{"a5.ts", "a6.ts", "a7.ts"}
+			p.dead = a
+			p.require(a, playlist("a", 5, 8), "5 a5 a6 a7")
+		}
+		ahead.require(a, playlist("a", 5, 9), "5 a5 a6 a7 a8")
+
+		first.require(b, playlist("b", 0, 1), "6 a6 a7 gap a8 | b0")
+		second.require(b, playlist("b", 0, 1), "6 a6 a7 gap a8 | b0")
+	})
+}
+
 func TestPlaylistsAreForgotten(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := cluster(t, 1)[0]

@@ -126,7 +126,7 @@ func (t *Tracker) withGaps(r Request, own, theirs *window) *window {
 		if len(listed) > 0 {
 			s.IsGap = listed[0].IsGap
 		} else if s.Sequence >= own.next() {
-			s.IsGap = !t.config.IsUp(s.Origin) && !t.isKept(r, *s)
+			s.IsGap = s.IsGap || (!t.config.IsUp(s.Origin) && !t.isKept(r, *s))
 		}
 	}
 
