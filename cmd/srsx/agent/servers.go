@@ -201,9 +201,9 @@ func (a *agent) startWebRTC(ctx context.Context) (err error) {
 		Opener: a.router, Finder: a.balancer, Secret: secret, VHosts: a.vhosts, Trusted: a.config.TrustedBy("api"), NodeID: a.dir.NodeID(),
 		Candidates: a.config.Candidates(), Bound: bound, Port: a.listeners.Port("rtc"), ViewerID: a.viewerID(), Keys: a.guard.Keys(),
 		Recheck: a.guard.Recheck, Profiles: a.kinds, Adviser: a.adviser, Credentials: a.kinds.CredentialsOf, Uplink: &a.uplink,
-		PathsOf: a.whipPaths, Log: a.log, Monitor: &a.board, UpstreamQuery: a.config.UpstreamQuery, Guarded: a.router.GuardsAny,
-		GuardsPlaying: a.router.GuardsPlaying,
-		Group:         a.peers, HidesClients: a.config.HideClients, StrictCORS: a.config.StrictCORS, TerminatesWHIP: a.config.WHIPTerminate,
+		PathsOf: a.whipPaths, Log: a.log, Monitor: &a.board, UpstreamQuery: a.config.UpstreamQuery,
+		Guarded: a.router.GuardsAny, GuardsPlaying: a.router.GuardsPlaying,
+		Group: a.peers, HidesClients: a.config.HideClients, StrictCORS: a.config.StrictCORS, TerminatesWHIP: a.config.WHIPTerminate,
 	}
 	if a.predecessor != nil {
 		cfg.Predecessor = a.predecessor.Ask
