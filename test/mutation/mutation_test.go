@@ -104,7 +104,7 @@ func invariants() map[string]mutation {
 			during("law 5: a port goes silent"), "pause",
 		},
 		"an announcement uses its viewer's seat": {
-			"proxy/session/routing/session.go", "return config.BeforeDial(ctx, origin, s.Request)",
+			"proxy/session/routing/dial.go", "return config.BeforeDial(ctx, origin, s.Request)",
 			"go config.BeforeDial(s.ctx, origin, s.Request)\n\treturn nil",
 			during("before their encoders"), "beyond its limit",
 		},

@@ -80,6 +80,30 @@ func TestPlacedStreamStaysUntilTheBackendSaysDown(t *testing.T) {
 	})
 }
 
+func TestClientLeavesASilentHostAsSoonAsItIsDeclaredDown(t *testing.T) {
+	for verdictAt := 1600 * time.Millisecond; verdictAt < placeTimeout; verdictAt += 400 * time.Millisecond {
+		synctest.Test(t, func(t *testing.T) {
+			silent := lb.Origin{ID: "silent", Endpoints: lb.Endpoints{RTMP: []string{silentAddr}}}
+			f := newFake(silent, liveOrigin("live"))
+			r := run(t, f, routing.Config{PlaceTimeout: placeTimeout})
+			t.Cleanup(func() { time.Sleep(time.Minute) }) // for the last checks
+
+			first := open(t, r) // another session relies on the placement
+			defer first.End(nil)
+			second := open(t, r)
+			defer second.End(nil)
+
+			began := time.Now()
+			time.AfterFunc(verdictAt, func() { f.setState(silent.ID, lb.Down) })
+			mustDial(t, second)
+
+			if late := time.Since(began) - verdictAt; late > 100*time.Millisecond {
+				t.Errorf("connected %s after a verdict at %s; want it at once", late, verdictAt)
+			}
+		})
+	}
+}
+
 func TestUnreachableFailsOverOnlyBeforeMedia(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFake(deadOrigin("dead"), liveOrigin("live"))

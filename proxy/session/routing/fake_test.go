@@ -195,10 +195,14 @@ func open(t *testing.T, r *routing.Router) proxy.Session {
 	return s
 }
 
-const liveAddr, deadAddr = "127.0.0.1:2", "127.0.0.1:1"
+const liveAddr, deadAddr, silentAddr = "127.0.0.1:2", "127.0.0.1:1", "127.0.0.1:3"
 
-// dialInMemory accepts liveAddr and refuses all other addresses.
-func dialInMemory(_ context.Context, _, addr string) (net.Conn, error) {
+// dialInMemory accepts liveAddr, never answers for silentAddr, and refuses all other addresses.
+func dialInMemory(ctx context.Context, _, addr string) (net.Conn, error) {
+	if addr == silentAddr {
+		<-ctx.Done()
+		return nil, ctx.Err()
+	}
 	if addr != liveAddr {
 		return nil, fmt.Errorf("dial %s: %w", addr, syscall.ECONNREFUSED)
 	}

@@ -1,7 +1,6 @@
 package routing
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"net"
@@ -17,7 +16,6 @@ import (
 	"srsx/proxy/origin/health"
 	"srsx/proxy/session/follow"
 	"srsx/proxy/session/recovery"
-	"srsx/proxy/tracing"
 )
 
 // session implements [proxy.Session].
@@ -76,77 +74,6 @@ func (s *session) watchOrigin(ctx context.Context) {
 	reachesOrigin := s.Request.Publish || s.dialled.Load()
 	if reachesOrigin && s.connector.config.CheckInterval > 0 {
 		s.connector.health.StartWatching(ctx, new(s.Origin()))
-	}
-}
-
-func (s *session) Dial(ctx context.Context) (net.Conn, error) {
-	ctx, cancel := s.bounded(tracing.WithSession(ctx, s))
-	defer cancel()
-
-	s.dialled.Store(true)
-
-	for {
-		origin := s.Origin()
-		began := time.Now()
-		done := tracing.Step(ctx, "dial")
-		conn, err := s.dial(ctx, origin)
-		done(err)
-		if err == nil {
-			return conn, nil
-		}
-
-		if ended := s.endCause(); ended != nil || !errors.Is(err, proxy.ErrUnreachable) || errors.Is(ctx.Err(), context.Canceled) {
-			return nil, cmp.Or(ended, err)
-		}
-
-		machine := recovery.Machine{State: recovery.Unreached, Cause: err, DialedAt: began}
-		err = follow.Drive(ctx, &recoverer{session: s, from: origin, machine: machine})
-		if err != nil {
-			return nil, err
-		}
-	}
-}
-
-// dial connects to an origin, and prepares that for the session's request.
-func (s *session) dial(ctx context.Context, origin lb.Origin) (net.Conn, error) {
-	err := s.takeSeat(ctx, origin)
-	if err == nil {
-		err = s.prepareDial(ctx, origin)
-	}
-	if err != nil {
-		return nil, err
-	}
-
-	conn, err := s.connector.dialOrigin(ctx, origin, s.Request.Protocol)
-	if err != nil {
-		return nil, err
-	}
-
-	s.arriveAt(ctx, origin)
-
-	return conn, nil
-}
-
-// prepareDial leaves the dial its time. A dial that starts too late would count against a healthy origin.
-func (s *session) prepareDial(ctx context.Context, origin lb.Origin) error {
-	config := &s.connector.config
-	if config.BeforeDial == nil || s.Request.Protocol != lb.HTTP {
-		return nil
-	}
-
-	if deadline, ok := ctx.Deadline(); ok {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithDeadline(ctx, deadline.Add(-config.dialTimeout()))
-		defer cancel()
-	}
-
-	return config.BeforeDial(ctx, origin, s.Request)
-}
-
-// arriveAt must precede the media that a publisher sends to an origin.
-func (s *session) arriveAt(ctx context.Context, origin lb.Origin) {
-	if s.Request.Publish {
-		s.connector.config.Shows.Arrive(ctx, origin, s.Request.Stream, s.Request.Host)
 	}
 }
 

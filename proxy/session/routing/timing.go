@@ -11,6 +11,9 @@ const (
 // peerAnswerTime is how long a returning encoder waits for its former peer, before it doubts the origin too.
 const peerAnswerTime = 500 * time.Millisecond
 
+// verdictPoll is how often a repeated dial looks whether its origin was declared down. That reads only local state.
+const verdictPoll = 25 * time.Millisecond
+
 // borrowTime is how long a publisher has a seat, until the leader counts its placement instead.
 const borrowTime = time.Second
 
