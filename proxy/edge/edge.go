@@ -69,7 +69,6 @@ func (e *Edge) Run(ctx context.Context) error { return e.pulls.Run(ctx) }
 func (e *Edge) Watch(ctx context.Context, permit *proxy.Permit, req Request) (*Watcher, error) {
 	w := &Watcher{}
 	subscription, err := e.pulls.Join(ctx, permit, req, func(pulled *hubStream) (leave func(), err error) {
-		pulled.publisher.stream.enterShow(permit.Show())
 		w.Viewer = e.hub.Play(pulled.publisher.stream.name)
 		return w.Viewer.Close, nil
 	})

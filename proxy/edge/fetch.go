@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"strconv"
 	"sync"
 	"time"
 
@@ -48,7 +49,7 @@ type hubStream struct {
 }
 
 func (e *Edge) newHubStream(req Request) (*hubStream, error) {
-	publisher, err := e.hub.Publish(fmt.Sprintf("%q %q %q %x", req.Stream, req.Upstream, req.Variant, req.login))
+	publisher, err := e.hub.Publish(strconv.FormatUint(req.serial, 10))
 	if err == nil && req.surplus {
 		publisher.stream.maxGroup = 0 // it has no viewer yet
 	}

@@ -17,18 +17,21 @@ type pull[S Stream] struct {
 	started time.Time
 	cancel  context.CancelCauseFunc
 
-	hasMedia atomic.Bool   // media has arrived
-	answered chan struct{} // closed when upstream first accepts, or when the pull ends before that
-	flowing  chan struct{} // closed with hasMedia
+	hasMedia     atomic.Bool   // media has arrived
+	firstMediaAt time.Time     // set before hasMedia
+	answered     chan struct{} // closed when upstream first accepts, or when the pull ends before that
+	flowing      chan struct{} // closed with hasMedia
 
 	// Used by one session at a time.
 	accepted bool
 	plan     recovery.Pull
 	last     recovery.Fetched
 
-	viewers int         // guarded by pulls.mu
-	joined  int         // guarded by pulls.mu; viewers so far
-	idle    *time.Timer // guarded by pulls.mu; ends the pull when the last viewer has left
+	key        pullKey     // guarded by pulls.mu
+	admittedTo string      // guarded by pulls.mu; the show of the last new viewer
+	viewers    int         // guarded by pulls.mu
+	joined     int         // guarded by pulls.mu; viewers so far
+	idle       *time.Timer // guarded by pulls.mu; ends the pull when the last viewer has left
 
 	done    <-chan struct{} // closed when the pull ends
 	refusal error           // set before answered is closed
@@ -39,12 +42,12 @@ type pull[S Stream] struct {
 func (p *Pulls[S]) start(ctx context.Context, req Request, stream S) *pull[S] {
 	ctx, cancel := context.WithCancelCause(context.WithoutCancel(ctx)) // the pull outlives that viewer
 	entry := &pull[S]{
-		pulls: p, stream: stream, req: req, started: time.Now(), cancel: cancel,
+		pulls: p, stream: stream, req: req, key: req.pullKey(), started: time.Now(), cancel: cancel,
 		answered: make(chan struct{}), flowing: make(chan struct{}), done: ctx.Done(),
 	}
 
 	p.counts.opened++
-	p.open[req.pullKey()] = entry
+	p.open[entry.key] = entry
 	p.variants[req.Stream]++
 	p.running.Go(func() {
 		defer cancel(nil)
@@ -71,7 +74,7 @@ func (p *pull[S]) removeViewer() {
 	if p.viewers > 0 {
 		return
 	}
-	if !p.hasMedia.Load() || p.pulls.draining || p.req.surplus {
+	if !p.hasMedia.Load() || p.pulls.draining || p.req.surplus || p.key.retired != 0 {
 		p.abandon()
 		return
 	}
@@ -92,8 +95,8 @@ func (p *pull[S]) abandon() {
 
 // unlist closes the pull to new viewers. The caller holds pulls.mu.
 func (p *pull[S]) unlist() {
-	if p.pulls.open[p.req.pullKey()] == p {
-		delete(p.pulls.open, p.req.pullKey())
+	if p.pulls.open[p.key] == p {
+		delete(p.pulls.open, p.key)
 		p.pulls.variants[p.req.Stream]--
 		if p.pulls.variants[p.req.Stream] == 0 {
 			delete(p.pulls.variants, p.req.Stream)

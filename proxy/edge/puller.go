@@ -111,7 +111,9 @@ func (p *pull[S]) receive(ctx context.Context, cancel context.CancelCauseFunc, s
 		FirstMedia: func() {
 			stopTimer()
 			p.last.BroughtMedia = true
-			if !p.hasMedia.Swap(true) {
+			if !p.hasMedia.Load() {
+				p.firstMediaAt = time.Now()
+				p.hasMedia.Store(true)
 				close(p.flowing)
 			}
 		},

@@ -43,6 +43,7 @@ type Request struct {
 	Hops          string // hop mark, for loop detection
 	Authorization string // HTTP header; see login.go
 
+	serial  uint64 // of the pull, from 1
 	surplus bool   // see maxVariants
 	login   string // a digest; only viewers with the same one share the pull
 }
@@ -51,9 +52,10 @@ type Request struct {
 type pullKey struct {
 	stream, upstream lb.Stream
 	variant, login   string
+	retired          uint64 // the serial of a pull that takes no new viewer, or 0
 }
 
-func (a Request) pullKey() pullKey { return pullKey{a.Stream, a.Upstream, a.Variant, a.login} }
+func (a Request) pullKey() pullKey { return pullKey{a.Stream, a.Upstream, a.Variant, a.login, 0} }
 
 // written returns the stream with the name that the viewer wrote: an origin may keep an extension.
 func (a Request) written() lb.Stream {
@@ -88,6 +90,7 @@ const ViewersQuery = "viewer"
 // key is the part of a request that upstream bases a refusal on.
 func (a Request) key() Request {
 	a.Client = netip.AddrPort{}
+	a.serial = 0
 	a.surplus = false
 	return a
 }
@@ -105,6 +108,7 @@ type Pulls[S Stream] struct {
 	refused  map[Request]error    // guarded by mu; see cacheRefusal
 	closed   bool                 // guarded by mu
 	draining bool                 // guarded by mu
+	serial   uint64               // guarded by mu; of the last pull
 	counts   stats                // guarded by mu
 }
 
@@ -177,18 +181,18 @@ func (p *Pulls[S]) Join(ctx context.Context, permit *proxy.Permit, req Request, 
 	req.Page, _, _ = strings.Cut(req.Page[:min(len(req.Page), maxPage)], "?") // parameters may hold tokens
 
 	first, second := p.attemptsOf(req)
-	s, err := p.joinAs(ctx, first, enter)
+	s, err := p.joinAs(ctx, permit.Show(), first, enter)
 	if err != nil && ctx.Err() == nil && second.login != first.login {
-		return p.joinAs(ctx, second, enter)
+		return p.joinAs(ctx, permit.Show(), second, enter)
 	}
 	return s, err
 }
 
 // joinAs is Join for the request that goes upstream.
-func (p *Pulls[S]) joinAs(ctx context.Context, req Request, enter func(S) (leave func(), err error)) (*Subscription[S], error) {
+func (p *Pulls[S]) joinAs(ctx context.Context, admittedTo string, req Request, enter func(S) (leave func(), err error)) (*Subscription[S], error) {
 	const tries = 3
 	for try := 1; ; try++ {
-		s, err := p.join(ctx, req, enter)
+		s, err := p.join(ctx, admittedTo, req, enter)
 		if err != nil {
 			return nil, err
 		}
@@ -209,18 +213,27 @@ func (p *Pulls[S]) joinAs(ctx context.Context, req Request, enter func(S) (leave
 	}
 }
 
-func (p *Pulls[S]) join(ctx context.Context, req Request, enter func(S) (leave func(), err error)) (*Subscription[S], error) {
+func (p *Pulls[S]) join(ctx context.Context, admittedTo string, req Request, enter func(S) (leave func(), err error)) (*Subscription[S], error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.closed {
 		return nil, proxy.ErrShutdown
 	}
+
 	entry := p.open[req.pullKey()]
+	if entry != nil && entry.mayHaveOtherShow(admittedTo) {
+		entry.retire()
+		entry = nil
+	}
+
 	if entry == nil {
 		if err := p.refused[req.key()]; err != nil {
 			p.counts.refused++
 			return nil, err
 		}
+
+		p.serial++
+		req.serial = p.serial
 		req.surplus = p.variants[req.Stream] >= maxVariants
 		stream, err := p.create(req)
 		if err != nil {
@@ -228,10 +241,13 @@ func (p *Pulls[S]) join(ctx context.Context, req Request, enter func(S) (leave f
 		}
 		entry = p.start(ctx, req, stream)
 	}
+
 	leave, err := enter(entry.stream)
 	if err != nil {
 		return nil, err
 	}
+
+	entry.admittedTo = admittedTo
 	entry.addViewer()
 	p.counts.joined++
 	return &Subscription[S]{pull: entry, leave: sync.OnceFunc(func() {

@@ -8,7 +8,6 @@ import (
 
 	"srsx/proxy/media/splice"
 	"srsx/proxy/media/tag"
-	"srsx/proxy/session/show"
 )
 
 const (
@@ -29,12 +28,10 @@ type stream struct {
 	maxGroup int64                      // bytes
 	lineup   atomic.Pointer[tag.Lineup] // of the current run; stored under mu
 
-	mu         sync.Mutex // guards what follows
-	publisher  *Publisher
-	viewers    int
-	admittedTo string // the show of the last new viewer; see [proxy.Permit.Show]
-	hadViewer  bool
-	listeners  map[listener]struct{}
+	mu        sync.Mutex // guards what follows
+	publisher *Publisher
+	viewers   int
+	listeners map[listener]struct{}
 
 	conversions []*conversion
 
@@ -178,22 +175,6 @@ func (s *stream) seal() {
 	s.latest = next
 	s.open = nil
 	s.size = 0
-}
-
-// enterShow drops the cached group of pictures if a show has ended or begun since the last new viewer came. Nothing in
-// the media says which show it is of.
-func (s *stream) enterShow(admittedTo string) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-
-	if admittedTo != s.admittedTo && s.hadViewer {
-		isOver := show.Parse(admittedTo).IsOver
-		s.withhold(func(h trackHeader) bool { return isOver && h.message.Type == splice.Data }) // it may have the title
-		s.group = nil
-	}
-
-	s.admittedTo = admittedTo
-	s.hadViewer = true
 }
 
 // startGroup makes the next segment the first one that is cached.
