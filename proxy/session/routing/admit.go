@@ -81,7 +81,7 @@ func (g *gate) decide(ctx context.Context, id uint64, req proxy.Request) (p verd
 	asked := req
 
 	req, grant, asksHooks, err := g.applyRules(req, g.rules.Check) //nolint:contextcheck // it waits a second at most
-	if err == nil && !req.Publish && g.isFenced(&req) {
+	if err == nil && !req.Publish && g.checkPassage(&req) != nil {
 		err = g.awaitPassage(ctx, &req)
 		if err == nil { // it may be another show by now
 			return g.decide(ctx, id, asked)

@@ -15,6 +15,7 @@ import (
 	"srsx/lb/jobs"
 	"srsx/proxy"
 	"srsx/proxy/panics"
+	"srsx/proxy/session/follow"
 	"srsx/proxy/session/recovery"
 	"srsx/proxy/session/sessions"
 )
@@ -30,15 +31,19 @@ func credentialsOf(r proxy.Request) sessions.Credentials {
 	}
 	parameters := slices.DeleteFunc(strings.Split(r.Query, "&"), func(pair string) bool {
 		key, _, _ := strings.Cut(pair, "=")
-		return pair == "" || key == "app" || key == "stream" // WHIP names the stream with these
+		namesStream := key == "app" || key == "stream"     // in WHIP
+		isOfEdge := key == "ice-ufrag" || key == "ice-pwd" // new for each offer
+
+		return pair == "" || namesStream || isOfEdge
 	})
 	slices.Sort(parameters)
 	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %q", r.Stream, slices.Compact(parameters), r.Login))
 	return sessions.Credentials(hex.EncodeToString(sum[:16]))
 }
 
-// replaceEarlier ends a silent or lost publisher for an encoder that returns.
-func (r *Router) replaceEarlier(ctx context.Context, s *session) {
+// replaceEarlier ends a silent or lost publisher for an encoder that returns. It fails if the publisher of a guarded
+// stream still sends; see takeover.go.
+func (r *Router) replaceEarlier(ctx context.Context, s *session) error {
 	ctx, cancel := context.WithTimeout(ctx, sessions.MaxSilence+time.Second)
 	defer cancel()
 
@@ -56,12 +61,22 @@ func (r *Router) replaceEarlier(ctx context.Context, s *session) {
 		})
 	}
 
-	if !s.contested || r.config.graceOf(s.Request.Stream) <= 0 {
-		return
+	isOfShow := s.contested && s.isNewEncoder() && r.config.Shows.IsGuarded(s.Request.Stream)
+	if !isOfShow && (!s.contested || r.config.graceOf(s.Request.Stream) <= 0) {
+		return nil
 	}
 
-	s.runState(ctx, recovery.Returning)
+	returning := &recoverer{session: s, machine: recovery.Machine{State: recovery.Returning}}
+	_ = follow.Drive(ctx, returning) // it has no error
+
+	hasHeardRival := returning.rivalSilence > 0 && ctx.Err() == nil
+	if isOfShow && hasHeardRival {
+		return errShowIsTaken
+	}
+
 	r.endGrace(s.Request.Stream, func(g *grace) bool { return s.proof().Match(g.credentials) })
+
+	return nil
 }
 
 var errPeerSilent = errors.New("the peer of one of its publishers is silent")

@@ -249,10 +249,21 @@ func (g *gate) hasLostShow(stream lb.Stream, atLeast time.Duration) bool {
 func (g *gate) awaitPassage(ctx context.Context, req *proxy.Request) error {
 	const step = 50 * time.Millisecond
 
-	for waited := time.Duration(0); g.isFenced(req); waited += step {
-		if waited >= renewalTime || !jobs.Sleep(ctx, step) {
-			return errFenced
+	for waited := time.Duration(0); ; waited += step {
+		err := g.checkPassage(req)
+		if err == nil || waited >= renewalTime || !jobs.Sleep(ctx, step) {
+			return err
 		}
+	}
+}
+
+// checkPassage returns why a new viewer might get another show than the one that it is admitted to, or nil.
+func (g *gate) checkPassage(req *proxy.Request) error {
+	if g.isFenced(req) {
+		return errFenced
+	}
+	if !req.Publish && (g.mayHaveOrphan(req.Stream) || slices.ContainsFunc(req.Aliases, g.mayHaveOrphan)) {
+		return errOrphaned
 	}
 
 	return nil

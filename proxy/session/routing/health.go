@@ -122,6 +122,9 @@ func (s *session) sample(now time.Time, traffic map[health.Key]health.Traffic) {
 		s.acceptAge = jobs.Never
 		s.noteEncoder(origin, health.Accepted)
 	}
+	if s.acceptAge == jobs.Never && idle == 0 { // each time, because the stream may be locked on air
+		s.claimShow(s.ctx)
+	}
 
 	if s.reachesOrigins() && (bytes == 0 || !s.Request.Publish) && (idle == 0 || s.router.gate.isPublished(s.Request.Stream)) {
 		key := health.KeyOf(&origin, s.Request.Protocol)

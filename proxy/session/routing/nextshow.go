@@ -37,6 +37,20 @@ type nextShow struct {
 	Within time.Duration `json:"within"`
 }
 
+// awaitShowStart reports whether a session may begin a show, and waits until it can. An error refuses it.
+func (r *Router) awaitShowStart(ctx context.Context, s *session) (mayBegin bool, err error) {
+	mayBegin = r.mayBeginShow(s)
+	if !mayBegin && r.isRival(s) {
+		err = r.awaitTurn(ctx, s)
+		mayBegin = err == nil
+	}
+	if !mayBegin {
+		return false, err
+	}
+
+	return true, r.awaitMajority(ctx, s.Request.Stream)
+}
+
 // mayBeginShow reports whether a session is a publisher that finds no show running.
 func (r *Router) mayBeginShow(s *session) bool {
 	stream := s.Request.Stream
@@ -44,9 +58,13 @@ func (r *Router) mayBeginShow(s *session) bool {
 		return s.Request.Publish
 	}
 
+	if r.config.Shows.IsClosed(stream) || r.gate.wasInterrupted(stream) {
+		return true
+	}
+
 	patience := max(r.config.graceOf(stream), r.config.Shows.BreakFor(stream, s.encoder()))
 
-	return r.config.Shows.IsClosed(stream) || r.mayHaveMissedEnd(stream, patience) || r.gate.hasLostShow(stream, patience)
+	return r.mayHaveMissedEnd(stream, patience) || r.gate.hasLostShow(stream, patience)
 }
 
 // encoder returns what a publisher must bring to return from a break.
@@ -65,6 +83,10 @@ func (r *Router) beginShow(ctx context.Context, s *session) bool {
 	followsAnother := isPlaced && r.config.Shows.Latest(stream).ID != ""
 
 	next := nextShow{Stream: stream, Show: r.config.Shows.Begin(ctx, stream, s.encoder()), Within: renewalTime}
+	if s.Grant().IsAuthenticated() {
+		s.claimShow(ctx)
+	}
+
 	if next.Show == "" {
 		return false
 	}

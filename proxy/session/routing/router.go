@@ -187,10 +187,7 @@ func (r *Router) open(ctx context.Context, s *session) error {
 
 	r.gate.awaitFirstContact(ctx, &s.Request)
 	s.contested = s.Request.Publish && r.gate.isPublished(s.Request.Stream)
-	mayBeginShow := r.mayBeginShow(s)
-	if mayBeginShow {
-		err = r.awaitMajority(ctx, s.Request.Stream)
-	}
+	mayBeginShow, err := r.awaitShowStart(ctx, s)
 	if err != nil {
 		r.leave(s, proxy.Usage{}, s.contested)
 		return err
@@ -211,9 +208,9 @@ func (r *Router) open(ctx context.Context, s *session) error {
 
 	err = r.place(ctx, s)
 	if err == nil && s.Request.Publish {
-		r.replaceEarlier(ctx, s)
+		err = r.replaceEarlier(ctx, s)
 
-		if s.isOriginDown() {
+		if err == nil && s.isOriginDown() {
 			_ = s.changeLease(ctx, s.reacquire) // otherwise the dial fails, and starts a recovery
 		}
 	}

@@ -43,6 +43,10 @@ const (
 const (
 	// renewalTime is how long its encoder waits while connected viewers are checked again.
 	renewalTime = 3 * time.Second
+	// placementLag is how long a stream may count as published after its encoder has stopped.
+	placementLag = time.Second
+	// turnPoll is how often the encoder looks whether the one before has left. That may ask other peers.
+	turnPoll = 100 * time.Millisecond
 	// renewalMargin is the time for an answer to come back, and for a connection to close.
 	renewalMargin = 300 * time.Millisecond
 )

@@ -1,6 +1,7 @@
 package show
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -26,16 +27,20 @@ const (
 // stateSuffix follows the key of the show's own row.
 const stateSuffix = "/state"
 
-// state is that row. Its value is "TIME SHOW PHASE ENCODER", so the newer is the greater.
+// noRow is the show in the state of a stream that was locked on air.
+const noRow = "-"
+
+// state is that row. Its value is "TIME SHOW PHASE ENCODER OWNED", so the newer is the greater.
 type state struct {
 	key     string
 	since   int64  // Unix milliseconds
 	show    string // the value of the show's own row
 	phase   phase  // empty: unknown
 	encoder string
+	isOwned bool // by that encoder; see [Register.Claim]
 }
 
-// SetBreak sets how long a show waits for its own encoder; default: not at all. A show that has begun while it was 0 never waits.
+// SetBreak sets how long a show waits for its own encoder; default: not at all.
 func (r *Register) SetBreak(longest time.Duration) {
 	if r != nil {
 		r.longestBreak.Store(int64(longest))
@@ -46,10 +51,10 @@ func (r *Register) SetBreak(longest time.Duration) {
 func (r *Register) stateOf(key string) state {
 	s := state{key: key + stateSuffix}
 	if value := r.get(s.key); value != "" {
-		_, _ = fmt.Sscan(value, &s.since, &s.show, &s.phase, &s.encoder) // the encoder may be missing
+		_, _ = fmt.Sscan(value, &s.since, &s.show, &s.phase, &s.encoder, &s.isOwned) // the last two may be missing
 	}
 
-	if latest := r.get(key); latest != s.show {
+	if latest := cmp.Or(r.get(key), noRow); latest != s.show {
 		return state{key: s.key, since: s.since, show: latest}
 	}
 
@@ -59,7 +64,12 @@ func (r *Register) stateOf(key string) state {
 func (s state) next(p phase, encoder string, at time.Time) row {
 	since := max(at.UnixMilli(), s.since+1) // another peer's clock may be ahead
 
-	return row{Key: s.key, Value: fmt.Sprintf("%d %s %s %s", since, s.show, p, encoder)}
+	value := fmt.Sprintf("%d %s %s %s", since, s.show, p, encoder)
+	if s.isOwned && encoder != "" {
+		value += " true"
+	}
+
+	return row{Key: s.key, Value: value}
 }
 
 func (s state) age() time.Duration { return time.Since(time.UnixMilli(s.since)) }

@@ -52,6 +52,7 @@ type Register struct {
 	peers        *group.Group
 	guard        Guard
 	log          *slog.Logger
+	started      time.Time
 	origins      atomic.Pointer[Origins]
 	pending      sync.Map     // values by key; see rows.go
 	longestBreak atomic.Int64 // a time.Duration
@@ -67,7 +68,7 @@ type Register struct {
 
 // NewRegister returns a register, and tells the other peers that this one checks shows.
 func NewRegister(store lb.Store, peers *group.Group, guard Guard, log *slog.Logger) *Register {
-	r := &Register{store: store, peers: peers, guard: guard, log: log}
+	r := &Register{store: store, peers: peers, guard: guard, log: log, started: time.Now()}
 	callKnowsShows.Serve(peers, r.hear)
 
 	return r
@@ -104,6 +105,9 @@ func (r *Register) HasShows() bool {
 
 	return found || r.hasHeard.Load()
 }
+
+// IsGuarded reports whether the viewers of a stream need permission.
+func (r *Register) IsGuarded(stream lb.Stream) bool { return r != nil && r.guard.IsGuarded(stream) }
 
 // Hear makes a show count at this peer before the log brings it.
 func (r *Register) Hear(id ID) {
@@ -188,10 +192,12 @@ func (r *Register) Begin(ctx context.Context, stream lb.Stream, encoder string) 
 
 	r.set(ctx, next)
 
-	if !isGuarded {
-		r.setLater(ctx, r.stateOf(next.Key).next(free, encoder, time.Now()))
-	} else if r.longestBreak.Load() > 0 || was.phase != "" {
-		r.setLater(ctx, r.stateOf(next.Key).next(onAir, encoder, time.Now()))
+	begun := r.stateOf(next.Key)
+	begun.isOwned = false // shows without an identity share their state
+	if isGuarded {
+		r.setLater(ctx, begun.next(onAir, encoder, time.Now()))
+	} else {
+		r.setLater(ctx, begun.next(free, encoder, time.Now()))
 	}
 
 	return showOf(next.Key, next.Value).ID
@@ -200,7 +206,7 @@ func (r *Register) Begin(ctx context.Context, stream lb.Stream, encoder string) 
 // End notes that a stream has lost its publisher at some time. So a show without an identity is over too, and a long one is
 // remembered for as long as a short one. Each peer calls it. It does not block.
 func (r *Register) End(ctx context.Context, stream lb.Stream, at time.Time) {
-	if r == nil || !r.guard.IsGuarded(stream) {
+	if !r.IsGuarded(stream) {
 		return
 	}
 

@@ -1,0 +1,78 @@
+package routing
+
+import (
+	"context"
+	"fmt"
+
+	"srsx/lb"
+	"srsx/lb/jobs"
+	"srsx/proxy"
+	"srsx/proxy/session/sessions"
+)
+
+// A guarded show has one encoder. If another took its place, the guests would get the next performer. SRS refuses a
+// second encoder, but MediaMTX drops the first. So the peer decides:
+//
+//	the newcomer has                    the first still sends   the first is silent or lost
+//	the same credentials                refused                 continues the show
+//	others, which this peer has checked refused                 begins a new show
+//	others, for the origin to check     refused                 refused until the grace is over
+
+var errShowIsTaken = fmt.Errorf("%w: another encoder has this guarded show; stop that one, or run srsx stream end", proxy.ErrForbidden)
+
+// isNewEncoder is false for a channel, and for an encoder that another peer or process has admitted.
+func (s *session) isNewEncoder() bool { return s.Request.Publish && s.Request.Permit == nil }
+
+// claimShow is for a publisher that this peer has authenticated, or that the origin has accepted.
+func (s *session) claimShow(ctx context.Context) {
+	shows := s.connector.config.Shows
+
+	if s.isNewEncoder() {
+		shows.Claim(ctx, s.Request.Stream, s.encoder())
+	} else if isResumed(&s.Request) { // only the other peer has seen its credentials
+		shows.Claim(ctx, s.Request.Stream, "")
+	}
+}
+
+// isRival reports whether a publisher finds the show of another encoder.
+func (r *Router) isRival(s *session) bool {
+	return s.contested && s.isNewEncoder() && r.config.Shows.HasOtherOwner(s.Request.Stream, s.encoder())
+}
+
+// awaitTurn returns nil when a rival may begin its own show. One that the origin may yet refuse must not end the
+// show for its guests, so it waits only for a placement that lags.
+func (r *Router) awaitTurn(ctx context.Context, s *session) error {
+	stream := s.Request.Stream
+	mayReplace := s.Grant().IsAuthenticated()
+
+	patience := placementLag
+	if mayReplace {
+		patience += sessions.MaxSilence
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+
+	for r.gate.isPublished(stream) {
+		if mayReplace && r.evictPublishers(ctx, stream) {
+			return nil
+		}
+
+		if !jobs.Sleep(ctx, turnPoll) {
+			return errShowIsTaken
+		}
+	}
+
+	return nil
+}
+
+// evictPublishers ends the silent publishers of a stream at each peer that answers. It reports whether none is left
+// that has sent media.
+func (r *Router) evictPublishers(ctx context.Context, stream lb.Stream) (isClear bool) {
+	silence := r.EvictSilent(stream, sessions.AnyCredentials)
+	if silence == 0 && r.config.EvictElsewhere != nil {
+		silence = r.config.EvictElsewhere(ctx, stream, sessions.AnyCredentials)
+	}
+
+	return silence == 0 && ctx.Err() == nil
+}
