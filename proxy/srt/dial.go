@@ -74,7 +74,7 @@ func (f *flow) connectWithin(ctx context.Context, timeout time.Duration) error {
 			collisions++
 		case !errors.Is(err, proxy.ErrUnreachable) || ctx.Err() != nil || f.request.Shared:
 			return err
-		case errors.Is(err, errSilent) && f.hasOnlyOrigin():
+		case errors.Is(err, errSilent) && isOnlyOrigin(f.server.config.Origins, f.session.Origin().ID):
 			continue // it may only be slow
 		default:
 			if unreachable := f.session.Unreachable(ctx, origin, err); unreachable != nil {
@@ -84,11 +84,9 @@ func (f *flow) connectWithin(ctx context.Context, timeout time.Duration) error {
 	}
 }
 
-// hasOnlyOrigin reports whether no other origin could take the caller.
-func (f *flow) hasOnlyOrigin() bool {
-	own := f.session.Origin().ID
+// isOnlyOrigin reports whether no other origin could take a caller.
+func isOnlyOrigin(fleet Fleet, own lb.OriginID) bool {
 	isOther := func(o lb.OriginStatus) bool { return o.ID != own && o.TakesStreams() && len(o.Endpoints.SRT) > 0 }
-	fleet := f.server.config.Origins
 
 	return fleet != nil && !slices.ContainsFunc(fleet.Origins(), isOther)
 }

@@ -84,7 +84,7 @@ func serve(tb testing.TB, listen string, router routing.Config, config srt.Confi
 	config.Metrics = srt.NewMetrics(s.registry)
 	ctx, cancel := context.WithCancel(context.Background())
 	if config.NodeID == edgeNode {
-		config.Edge = edge.NewEdge(edge.Config{Opener: s.Router, Source: srt.Source{NodeID: edgeNode}, Protocol: lb.SRT})
+		config.Edge = edge.NewEdge(edge.Config{Opener: s.Router, Source: srt.Source{NodeID: edgeNode, Origins: s.Balancer}, Protocol: lb.SRT})
 		var pulling sync.WaitGroup
 		pulling.Go(func() { _ = config.Edge.Run(ctx) })
 		tb.Cleanup(pulling.Wait)

@@ -2,6 +2,7 @@ package srt
 
 import (
 	"context"
+	"errors"
 	"net"
 	"strconv"
 	"sync/atomic"
@@ -98,7 +99,8 @@ func TestSilentAddressOfANameDoesNotUseUpTheTime(t *testing.T) {
 	defer cancel()
 
 	endpoint := "origin.test.:" + port
-	pull, err := Source{}.dial(ctx, proxy.ProbePermit(), lb.Origin{Endpoints: lb.Endpoints{SRT: []string{endpoint}}}, edge.Request{})
+	source := Source{Origins: fixedFleet{}}
+	pull, err := source.dial(ctx, proxy.ProbePermit(), lb.Origin{Endpoints: lb.Endpoints{SRT: []string{endpoint}}}, edge.Request{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -112,5 +114,39 @@ func TestSilentAddressOfANameDoesNotUseUpTheTime(t *testing.T) {
 	err = Probe(ctx, endpoint)
 	if err != nil {
 		t.Errorf("Probe = %v", err)
+	}
+}
+
+type fixedFleet []lb.OriginStatus
+
+func (f fixedFleet) Origins() []lb.OriginStatus { return f }
+
+// Each address of a configured name is an origin of its own.
+func TestPullLeavesASilentOriginEarlyIfThereIsAnother(t *testing.T) {
+	t.Parallel()
+
+	var ignored atomic.Int64
+	endpoints := lb.Endpoints{SRT: []string{serveUDP(t, "127.0.0.1:0", func([]byte) []byte {
+		ignored.Add(1)
+		return nil
+	})}}
+	silent := lb.Origin{ID: "silent", State: lb.Up, Endpoints: endpoints}
+	other := lb.Origin{ID: "other", State: lb.Up, Weight: 1, Endpoints: endpoints}
+	fleet := fixedFleet{{Origin: silent}, {Origin: other}}
+
+	_, err := Source{Origins: fleet}.dial(t.Context(), proxy.ProbePermit(), silent, edge.Request{})
+
+	// Unlike the clock, the retransmissions stop while the machine stalls.
+	waited := time.Duration(ignored.Load()) * resendInterval
+	if !errors.Is(err, proxy.ErrUnreachable) || waited > connectTimeout/2 {
+		t.Errorf("got %v after %s; want an unreachable origin while the viewer has time for the other", err, waited)
+	}
+
+	began := time.Now()
+	_, err = Source{Origins: fleet[:1]}.dial(t.Context(), proxy.ProbePermit(), silent, edge.Request{})
+
+	waited = time.Since(began)
+	if waited < connectTimeout {
+		t.Errorf("got %v after %s; want %s for the only origin", err, waited, connectTimeout)
 	}
 }

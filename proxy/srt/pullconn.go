@@ -50,8 +50,8 @@ type pullConn struct {
 }
 
 // dialPull connects to a listener. The connection ends with ctx. The error is a [rejectedError] if the
-// listener refuses, and [proxy.ErrUnreachable] if it does not answer.
-func dialPull(ctx context.Context, permit *proxy.Permit, addr netip.AddrPort, streamID string) (*pullConn, error) {
+// listener refuses, and [proxy.ErrUnreachable] if it does not answer. replyTimeout is for its first reply.
+func dialPull(ctx context.Context, permit *proxy.Permit, addr netip.AddrPort, streamID string, replyTimeout time.Duration) (*pullConn, error) {
 	permit.Require()
 
 	hello := wire.Handshake{
@@ -76,7 +76,7 @@ func dialPull(ctx context.Context, permit *proxy.Permit, addr netip.AddrPort, st
 		return nil, fmt.Errorf("%w: %w", proxy.ErrUnreachable, err)
 	}
 
-	err = c.handshake(ctx, hello, conclusion)
+	err = c.handshake(ctx, hello, conclusion, replyTimeout)
 	if err != nil {
 		c.release(err)
 		return nil, err
@@ -86,7 +86,7 @@ func dialPull(ctx context.Context, permit *proxy.Permit, addr netip.AddrPort, st
 	return c, nil
 }
 
-func (c *pullConn) handshake(ctx context.Context, hello wire.Handshake, conclusion []byte) error {
+func (c *pullConn) handshake(ctx context.Context, hello wire.Handshake, conclusion []byte, replyTimeout time.Duration) error {
 	if err := c.socket.Start(c.packet); err != nil {
 		return err
 	}
@@ -95,7 +95,7 @@ func (c *pullConn) handshake(ctx context.Context, hello wire.Handshake, conclusi
 	defer cancel()
 
 	return call{
-		induction: hello.InductionRequest(), send: c.send, results: c.results, timeout: connectTimeout,
+		induction: hello.InductionRequest(), send: c.send, results: c.results, timeout: replyTimeout,
 		conclusion: func(cookie uint32) []byte {
 			wire.SetCookie(conclusion, cookie)
 			wire.SetTimestamp(conclusion, c.timestamp())

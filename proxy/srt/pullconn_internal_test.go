@@ -171,7 +171,7 @@ func TestPullRepeatsLostHandshakesAndRequestsLostMedia(t *testing.T) {
 
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	pull, err := dialPull(ctx, proxy.ProbePermit(), startLossyLine(t, inet.AddrPortOf(listener.Addr())), "live/cam")
+	pull, err := dialPull(ctx, proxy.ProbePermit(), startLossyLine(t, inet.AddrPortOf(listener.Addr())), "live/cam", connectTimeout)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -37,6 +37,11 @@ type Channels interface {
 	Start(ctx context.Context, stream lb.Stream)
 }
 
+// Fleet lists the origins.
+type Fleet interface {
+	Origins() []lb.OriginStatus
+}
+
 // Config of a [Server]. Zero values mean the defaults.
 type Config struct {
 	Opener   proxy.Opener // finds origins; required
@@ -54,7 +59,7 @@ type Config struct {
 	// OriginTimeout is the wait for an origin's first reply before failing over. Default 1 s.
 	OriginTimeout time.Duration
 	// Origins, if set, lets the only origin have the whole HandshakeTimeout.
-	Origins interface{ Origins() []lb.OriginStatus }
+	Origins Fleet
 	// Profiles, if set, tells which origins need a publisher to start at a key frame.
 	Profiles interface {
 		Of(o lb.Origin) kind.Profile
@@ -83,7 +88,7 @@ func (c Config) withDefaults() Config {
 		c.Metrics = NewMetrics(nil)
 	}
 	c.HandshakeTimeout = cmp.Or(c.HandshakeTimeout, 2500*time.Millisecond)
-	c.OriginTimeout = cmp.Or(c.OriginTimeout, time.Second)
+	c.OriginTimeout = cmp.Or(c.OriginTimeout, firstReplyTimeout)
 	c.IdleTimeout = cmp.Or(c.IdleTimeout, 30*time.Second)
 	c.JoinTime = cmp.Or(c.JoinTime, time.Second)
 	c.Overlap = cmp.Or(c.Overlap, 4*time.Second)

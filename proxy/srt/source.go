@@ -16,7 +16,8 @@ import (
 
 // Source pulls streams from upstream for an edge.
 type Source struct {
-	NodeID string // of this peer, in the hop mark
+	NodeID  string // of this peer, in the hop mark
+	Origins Fleet  // if set, the only origin gets more time for its first reply
 }
 
 var _ edge.Source = Source{}
@@ -44,12 +45,17 @@ func (s Source) Open(ctx context.Context, session proxy.Session, ask edge.Reques
 }
 
 func (s Source) dial(ctx context.Context, permit *proxy.Permit, origin lb.Origin, ask edge.Request) (*feed, error) {
-	addr, err := addressOf(ctx, origin, connectTimeout)
+	replyTimeout := firstReplyTimeout
+	if isOnlyOrigin(s.Origins, origin.ID) {
+		replyTimeout = connectTimeout // it may only be slow
+	}
+
+	addr, err := addressOf(ctx, origin, replyTimeout)
 	if err != nil {
 		return nil, fmt.Errorf("origin %s: %w", origin.ID, err)
 	}
 
-	conn, err := dialPull(ctx, permit, addr, s.streamIDOf(ask))
+	conn, err := dialPull(ctx, permit, addr, s.streamIDOf(ask), replyTimeout)
 	if err != nil {
 		return nil, fmt.Errorf("origin %s: %w", origin.ID, explainRejection(ctx, origin, err))
 	}

@@ -6,6 +6,8 @@ import "time"
 const (
 	// resendInterval is libsrt's handshake retransmission interval.
 	resendInterval = 250 * time.Millisecond
+	// firstReplyTimeout is the wait for a silent origin. It leaves a caller the time for another one.
+	firstReplyTimeout = time.Second
 	// A cookie is valid for one to two periods. A caller needs it for only one round trip.
 	cookiePeriod = 30 * time.Second
 	// keyInterval is the least time between two announcements of the same keys.

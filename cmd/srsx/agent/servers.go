@@ -179,7 +179,7 @@ func (a *agent) startSRT(ctx context.Context) {
 		Origins:  a.balancer,
 		Profiles: a.kinds,
 		Channels: a.channels,
-		Edge:     a.startEdge(ctx, lb.SRT, "srt", srt.Source{NodeID: a.dir.NodeID()}),
+		Edge:     a.startEdge(ctx, lb.SRT, "srt", srt.Source{NodeID: a.dir.NodeID(), Origins: a.balancer}),
 	})
 	a.tasks.Go(func() error {
 		if err := server.Serve(ctx); err != nil && !a.closing.Load() {
