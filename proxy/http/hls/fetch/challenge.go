@@ -35,7 +35,7 @@ func (f *Fetcher) AsksForLogin(from *http1.Request, stream lb.Stream) bool {
 			file = replaceSuffix(file, link.NamedPlaylist, link.FolderPlaylist)
 		}
 
-		status, _ := asker.statusOf(context.WithoutCancel(from.Context()), file)
+		status, _ := asker.statusOf(context.WithoutCancel(from.Context()), file, probeTimeout)
 
 		return status == http.StatusUnauthorized, true
 	})

@@ -1,8 +1,8 @@
 package fetch
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"net/http"
 	"net/url"
 	"path"
@@ -92,10 +92,12 @@ func (f *Fetcher) hasOnePartPath(ctx context.Context, stream lb.Stream, o lb.Ori
 		return false
 	}
 
+	// Silence tells nothing: MediaMTX holds a playlist until its first segment is complete, but it also delays a refusal.
+	// So this request gets as much time as the viewer's own.
 	file := url.URL{Path: "/" + stream.Name + link.FolderPlaylist, RawQuery: out.URL.RawQuery}
-	status, err := f.readerLike(out, o).statusOf(ctx, file)
+	status, err := f.readerLike(out, o).statusOf(ctx, file, cmp.Or(out.Timeout, f.Client.Timeout))
 
-	return status == http.StatusOK || errors.Is(err, http1.ErrTimeout) // MediaMTX holds it until its first segment is complete
+	return err == nil && status == http.StatusOK
 }
 
 func (f *Fetcher) probeOtherAddress(ctx context.Context, o lb.Origin, out *http1.OriginRequest) bool {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"srsx/lb"
 	"srsx/proxy"
@@ -130,6 +131,35 @@ func TestPrintedAddressLeadsToAPathOfOnePart(t *testing.T) {
 		if text := p.Read(t, "/live/cam.m3u8"); !strings.Contains(text, "cam-1.ts") {
 			t.Errorf("playlist = %q; want that of the path cam", text)
 		}
+	}
+}
+
+// MediaMTX delays a refusal, and holds a playlist until its first segment is complete.
+func TestSlowPathOfOnePartIsJudgedByItsAnswer(t *testing.T) {
+	t.Parallel()
+	const delay = 2500 * time.Millisecond // longer than other probes wait
+
+	for answer, want := range map[int]int{http.StatusUnauthorized: http.StatusNotFound, http.StatusOK: http.StatusFound} {
+		t.Run(http.StatusText(answer), func(t *testing.T) {
+			t.Parallel()
+
+			mux := http.NewServeMux()
+			mux.HandleFunc("/cam/index.m3u8", func(w http.ResponseWriter, _ *http.Request) {
+				time.Sleep(delay)
+				w.WriteHeader(answer)
+			})
+
+			origin := origintest.Start(t, origintest.Config{Script: httpporttest.Answer(mux.ServeHTTP)})
+			p := httpporttest.StartWith(t, httpporttest.Setup{Origins: []*origintest.Origin{origin}, Change: func(c *httpstream.Config) {
+				c.VHosts = c.VHosts.WithDialects(layouts(func(lb.Origin) kind.Layout { return kind.InFolder }))
+			}})
+			p.Client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+			openPublisher(t, p, lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "cam"})
+
+			if response, _ := p.Do(t, http.MethodGet, "/live/cam/index.m3u8"); response.StatusCode != want {
+				t.Errorf("status %d; want %d", response.StatusCode, want)
+			}
+		})
 	}
 }
 

@@ -86,8 +86,8 @@ func (r *reader) readPlaylist(ctx context.Context, timeout time.Duration) ([]byt
 }
 
 // statusOf returns the origin's status for a playlist.
-func (r *reader) statusOf(ctx context.Context, file url.URL) (int, error) {
-	response, err := r.open(ctx, file, probeTimeout)
+func (r *reader) statusOf(ctx context.Context, file url.URL, timeout time.Duration) (int, error) {
+	response, err := r.open(ctx, file, timeout)
 	if err != nil {
 		return 0, err
 	}
