@@ -31,6 +31,7 @@ func mutations() map[string]mutation {
 	all := invariants()
 	maps.Copy(all, overloads())
 	maps.Copy(all, outages())
+	maps.Copy(all, privateShows())
 
 	return all
 }

@@ -1,0 +1,38 @@
+package mutation
+
+// privateShows are bugs that give a guest another show, or keep the right encoder out.
+func privateShows() map[string]mutation {
+	takeovers := []string{"srsx/proxy/session/routing", "-run", "^TestGuardedShowHasOneEncoder$"}
+	orphans := []string{"srsx/proxy/session/routing", "-run", "ACrashHasInterrupted|FoundJustAfterAShow"}
+
+	return map[string]mutation{
+		"a private show ends with its owner": {
+			"proxy/session/routing/nextshow.go", "r.isRival(s)", "false",
+			takeovers, "same show; want",
+		},
+		"a private show cannot be taken over with a shared key": {
+			"proxy/session/routing/evict.go", "returning.rivalSilence > 0", "false",
+			takeovers, "while the first sends: same show",
+		},
+		"a private show outlasts new ICE credentials": {
+			"proxy/session/routing/evict.go", `key == "ice-ufrag" || `, "",
+			takeovers, "the same at an edge",
+		},
+		"a private show is not owned by a wrong password": {
+			"proxy/session/routing/nextshow.go", "s.Grant().IsAuthenticated()", "true",
+			[]string{"srsx/proxy/session/routing", "-run", "^TestWrongPasswordDoesNotOwnAShow$"}, "another encoder has this guarded show",
+		},
+		"a private show stays closed after a crash": {
+			"proxy/session/routing/orphans.go", "g.wasInterrupted(stream) || ", "",
+			orphans, "a guest after the restart",
+		},
+		"a private show is not found again at its origin": {
+			"proxy/session/routing/orphans.go", "g.shows.HadEncoderLately(stream)", "false",
+			orphans, "a guest of the orphan",
+		},
+		"a private show has its own pull": {
+			"proxy/edge/pulls.go", "entry.mayHaveOtherShow(admittedTo)", "false",
+			[]string{"srsx/proxy/edge", "-run", "^TestViewerOfAnotherShowGetsNoLateFrames$"}, "the new viewer starts with",
+		},
+	}
+}
