@@ -89,6 +89,10 @@ type Session interface {
 	// may have taken the session elsewhere meanwhile.
 	Unreachable(ctx context.Context, dialed lb.Origin, cause error) error
 
+	// AddLogin takes a [Request.Login] that the client has sent only after the origin's challenge. Call it before
+	// that goes to the origin. It may wait for seconds, and after an error the caller must end the session.
+	AddLogin(ctx context.Context, login string) error
+
 	// Count adds media bytes, in from a publisher and out to a player. It takes no lock.
 	Count(in, out int64)
 

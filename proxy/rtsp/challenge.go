@@ -1,6 +1,7 @@
 package rtsp
 
 import (
+	"context"
 	"net/http"
 	"time"
 
@@ -40,4 +41,14 @@ func (c *client) takeLogin(m *rtspwire.Message) bool {
 	c.endChallenge()
 
 	return true
+}
+
+// passLogin tells the session of that password. The session ends if it refuses.
+func (c *client) passLogin(ctx context.Context) error {
+	err := c.session.AddLogin(ctx, c.login)
+	if err != nil {
+		c.release(err)
+	}
+
+	return err
 }

@@ -177,7 +177,7 @@ func (c *client) inSession(header ...string) answer {
 func (c *client) admit(ctx context.Context, m *rtspwire.Message) (err error) {
 	isRepeat := c.takeLogin(m)
 	if isRepeat {
-		return nil
+		return c.passLogin(ctx)
 	}
 
 	c.release(nil)

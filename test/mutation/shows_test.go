@@ -7,7 +7,7 @@ func privateShows() map[string]mutation {
 
 	return map[string]mutation{
 		"a private show ends with its owner": {
-			"proxy/session/routing/nextshow.go", "r.isRival(s)", "false",
+			"proxy/session/routing/nextshow.go", "s.isNewEncoder()", "false",
 			takeovers, "same show; want",
 		},
 		"a private show cannot be taken over with a shared key": {
@@ -20,19 +20,26 @@ func privateShows() map[string]mutation {
 		},
 		"a private show is not owned by a wrong password": {
 			"proxy/session/routing/nextshow.go", "s.Grant().IsAuthenticated()", "true",
-			[]string{"srsx/proxy/session/routing", "-run", "^TestWrongPasswordDoesNotOwnAShow$"}, "another encoder has this guarded show",
+			[]string{"srsx/proxy/session/routing", "-run", "^TestWrongPasswordDoesNotOwnAShow$"},
+			"another encoder has this guarded show",
 		},
 		"a private show stays closed after a crash": {
-			"proxy/session/routing/orphans.go", "g.wasInterrupted(stream) || ", "",
+			"proxy/session/routing/orphans.go", "g.shows.HasOpenFeed(stream)", "false",
 			orphans, "a guest after the restart",
 		},
 		"a private show is not found again at its origin": {
-			"proxy/session/routing/orphans.go", "g.shows.HadEncoderLately(stream)", "false",
+			"proxy/session/routing/orphans.go", "placement.Found()", "false",
 			orphans, "a guest of the orphan",
+		},
+		"a private show has one password": {
+			"proxy/session/routing/takeover.go", "!s.hasBegunShow", "false",
+			[]string{"srsx/proxy/session/routing", "-run", "^TestLatePasswordTellsEncodersApart$"},
+			"another password continues",
 		},
 		"a private show has its own pull": {
 			"proxy/edge/pulls.go", "entry.mayHaveOtherShow(admittedTo)", "false",
-			[]string{"srsx/proxy/edge", "-run", "^TestViewerOfAnotherShowGetsNoLateFrames$"}, "the new viewer starts with",
+			[]string{"srsx/proxy/edge", "-run", "^TestViewerOfAnotherShowGetsNoLateFrames$"},
+			"the new viewer starts with",
 		},
 	}
 }

@@ -122,8 +122,8 @@ func (s *session) sample(now time.Time, traffic map[health.Key]health.Traffic) {
 		s.acceptAge = jobs.Never
 		s.noteEncoder(origin, health.Accepted)
 	}
-	if s.acceptAge == jobs.Never && idle == 0 { // each time, because the stream may be locked on air
-		s.claimShow(s.ctx)
+	if s.Request.Publish && bytes > 0 && idle == 0 {
+		s.noteSending()
 	}
 
 	if s.reachesOrigins() && (bytes == 0 || !s.Request.Publish) && (idle == 0 || s.router.gate.isPublished(s.Request.Stream)) {

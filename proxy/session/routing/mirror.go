@@ -146,6 +146,7 @@ func (m *Mirror) Context() context.Context { return m.ctx }
 
 // Close removes the mirror. Call it once.
 func (m *Mirror) Close() {
+	m.closeFeed(context.Cause(m.ctx))
 	lease, held := m.Lease()
 	if held && m.Request.Publish && errors.Is(context.Cause(m.ctx), proxy.ErrShutdown) {
 		m.router.startGrace(lease, m.Credentials) // this process may exit before the old one reports the loss

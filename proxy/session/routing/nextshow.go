@@ -40,9 +40,8 @@ type nextShow struct {
 // awaitShowStart reports whether a session may begin a show, and waits until it can. An error refuses it.
 func (r *Router) awaitShowStart(ctx context.Context, s *session) (mayBegin bool, err error) {
 	mayBegin = r.mayBeginShow(s)
-	if !mayBegin && r.isRival(s) {
-		err = r.awaitTurn(ctx, s)
-		mayBegin = err == nil
+	if !mayBegin && s.isNewEncoder() {
+		mayBegin, err = r.judgeRival(ctx, s)
 	}
 	if !mayBegin {
 		return false, err
@@ -58,7 +57,8 @@ func (r *Router) mayBeginShow(s *session) bool {
 		return s.Request.Publish
 	}
 
-	if r.config.Shows.IsClosed(stream) || r.gate.wasInterrupted(stream) {
+	wasInterrupted := r.config.Shows.HasOpenFeed(stream) && r.gate.mayHaveOrphan(stream)
+	if wasInterrupted || r.config.Shows.IsClosed(stream) {
 		return true
 	}
 

@@ -1,9 +1,12 @@
 package routing
 
 import (
+	"context"
+	"errors"
 	"fmt"
 
 	"srsx/lb"
+	"srsx/proxy"
 )
 
 // When a peer dies, the origin may keep its encoder's connection for half a minute, and serves the end of that show
@@ -18,18 +21,17 @@ func (g *gate) mayHaveOrphan(stream lb.Stream) bool {
 	}
 
 	placement, _, _ := g.balancer().Lookup(stream)
-	isSuspect := g.wasInterrupted(stream) || (placement.Found() && g.shows.HadEncoderLately(stream))
-
-	return isSuspect && g.showOf(stream).ID != "" && !g.channels.IsOnDemand(stream) // only a viewer starts that again
-}
-
-// wasInterrupted reports whether a show has lost its encoder in the restart of this peer.
-func (g *gate) wasInterrupted(stream lb.Stream) bool {
-	if !g.shows.WasInterrupted(stream) {
+	isSuspect := placement.Found() || (!placement.Publishing && g.shows.HasOpenFeed(stream))
+	if !isSuspect || !g.shows.HadEncoderLately(stream) {
 		return false
 	}
 
-	placement, _, _ := g.balancer().Lookup(stream)
+	return g.showOf(stream).ID != "" && !g.channels.IsOnDemand(stream) // only a viewer starts that again
+}
 
-	return !placement.Publishing || placement.Found()
+// closeFeed notes that a session leaves no orphan. One that ends with its peer may: WebRTC can go on at another peer.
+func (r *route) closeFeed(cause error) {
+	if r.Request.Publish && !errors.Is(cause, proxy.ErrShutdown) {
+		r.connector.config.Shows.CloseFeed(context.Background(), r.Request.Stream, r.ID)
+	}
 }

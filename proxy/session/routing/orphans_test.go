@@ -30,6 +30,7 @@ func TestNewGuestGetsNoShowThatACrashHasInterrupted(t *testing.T) {
 		h := openTheatre(t, disk)
 		requireErr(t, "a guest after the restart", h.admitGuest(), lb.ErrUndecided)
 
+		h.shows.End(t.Context(), stream, time.Now().Add(-time.Minute)) // in a cluster: when it was last seen
 		h.findOrphan()
 		requireErr(t, "a guest of the orphan", h.admitGuest(), lb.ErrUndecided)
 
@@ -54,5 +55,22 @@ func TestStreamThatIsFoundJustAfterAShowStaysClosedForAWhile(t *testing.T) {
 
 		time.Sleep(time.Minute)
 		requireErr(t, "a guest of a stream that goes on", h.admitGuest(), nil)
+	})
+}
+
+func TestShowOfADeadMemberStaysClosedForAWhile(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log := newStore(t)
+		survivor := openTheatre(t, log)
+		_, freeze := openTheatre(t, log).perform("")
+		time.Sleep(time.Minute)
+
+		freeze()
+		time.Sleep(9 * time.Second)
+		survivor.shows.End(t.Context(), stream, time.Now()) // the leader has missed the encoder
+		requireErr(t, "a guest just afterwards", survivor.admitGuest(), lb.ErrUndecided)
+
+		time.Sleep(time.Minute)
+		requireErr(t, "a later guest", survivor.admitGuest(), nil)
 	})
 }

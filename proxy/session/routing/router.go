@@ -193,7 +193,7 @@ func (r *Router) open(ctx context.Context, s *session) error {
 		return err
 	}
 
-	hasBegunShow := mayBeginShow && r.beginShow(unbounded, s)
+	s.hasBegunShow = mayBeginShow && r.beginShow(unbounded, s)
 
 	hasStartedChannel := r.startChannel(unbounded, &s.Request)
 	if hasStartedChannel { // that show has begun for this very viewer
@@ -201,7 +201,7 @@ func (r *Router) open(ctx context.Context, s *session) error {
 		s.SetPermit(admitted.permit(&s.Request))
 	}
 
-	if hasBegunShow || hasStartedChannel {
+	if s.hasBegunShow || hasStartedChannel {
 		ctx, cancel = context.WithTimeout(unbounded, timeout)
 		defer cancel()
 	}

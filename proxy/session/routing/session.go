@@ -21,14 +21,15 @@ import (
 // session implements [proxy.Session].
 type session struct {
 	route
-	ctx       context.Context //nolint:containedctx // returned by Context
-	router    *Router
-	hooked    hookedStreams
-	contested bool // a publisher that found its stream published
-	end       sync.Once
-	counted   atomic.Bool   // Count has been called
-	dialled   atomic.Bool   // the session connects to origins itself
-	leaseMu   jobs.LongLock // held to change the lease: a session may have several connections
+	ctx          context.Context //nolint:containedctx // returned by Context
+	router       *Router
+	hooked       hookedStreams
+	contested    bool // a publisher that found its stream published
+	hasBegunShow bool
+	end          sync.Once
+	counted      atomic.Bool   // Count has been called
+	dialled      atomic.Bool   // the session connects to origins itself
+	leaseMu      jobs.LongLock // held to change the lease: a session may have several connections
 
 	// Only the monitor uses these; see sample.
 	sampledAt           lb.OriginID
@@ -114,6 +115,7 @@ func (s *session) End(err error) {
 			err = cause // this peer ended the session, and err is only the symptom
 		}
 		s.Cancel(context.Canceled)
+		s.closeFeed(err)
 		s.leaseMu.Lock() // a Dial in progress may still change the lease
 		lease, held := s.Lease()
 		if held {

@@ -17,6 +17,8 @@ import (
 //	the same credentials                refused                 continues the show
 //	others, which this peer has checked refused                 begins a new show
 //	others, for the origin to check     refused                 refused until the grace is over
+//
+// The last row needs a first encoder that the origin has accepted. Until then, the newcomer begins a new show.
 
 var errShowIsTaken = fmt.Errorf("%w: another encoder has this guarded show; stop that one, or run srsx stream end", proxy.ErrForbidden)
 
@@ -34,9 +36,53 @@ func (s *session) claimShow(ctx context.Context) {
 	}
 }
 
-// isRival reports whether a publisher finds the show of another encoder.
-func (r *Router) isRival(s *session) bool {
-	return s.contested && s.isNewEncoder() && r.config.Shows.HasOtherOwner(s.Request.Stream, s.encoder())
+// noteSending is for a publisher whose media flows. The monitor repeats it, because a stream may be locked on air.
+func (s *session) noteSending() {
+	if s.ctx.Err() != nil {
+		return
+	}
+
+	s.connector.config.Shows.OpenFeed(s.ctx, s.Request.Stream, s.ID)
+
+	if isAccepted := s.acceptAge == jobs.Never; isAccepted {
+		s.claimShow(s.ctx)
+	}
+}
+
+// AddLogin begins a new show if the last one had another password. The session has only the same address as its encoder.
+func (s *session) AddLogin(ctx context.Context, login string) error {
+	shows := s.connector.config.Shows
+	stream := s.Request.Stream
+	if !s.Request.Publish || !shows.IsGuarded(stream) || shows.HasLogin(stream, login) {
+		return nil
+	}
+
+	if !s.hasBegunShow {
+		waiting, cancel := s.bounded(ctx)
+		defer cancel()
+
+		err := s.router.awaitMajority(waiting, stream)
+		if err != nil {
+			return err
+		}
+
+		s.router.beginShow(ctx, s)
+		s.arriveAt(ctx, s.Origin())
+	}
+
+	shows.NoteLogin(ctx, stream, login)
+
+	return nil
+}
+
+// judgeRival reports whether an encoder that finds a show running begins its own. An error refuses it.
+func (r *Router) judgeRival(ctx context.Context, s *session) (mayBegin bool, err error) {
+	isOther, isOwner := r.config.Shows.HasOtherEncoder(s.Request.Stream, s.encoder())
+	if isOther && (isOwner || s.Grant().IsAuthenticated()) {
+		err = r.awaitTurn(ctx, s)
+	}
+
+	return isOther && err == nil, err
 }
 
 // awaitTurn returns nil when a rival may begin its own show. One that the origin may yet refuse must not end the

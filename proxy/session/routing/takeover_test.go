@@ -140,6 +140,42 @@ func TestGuardedShowHasOneEncoder(t *testing.T) {
 	}
 }
 
+func TestEncoderThatTakesOverAtOnceBeginsANewShow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := openTheatre(t, newStore(t))
+		h.perform("token=anna")
+		time.Sleep(5 * time.Second)
+
+		if got := h.fateOf("token=bella"); got != "new show" {
+			t.Errorf("the second encoder: %s; want a new show", got)
+		}
+	})
+}
+
+// By RTSP, the password comes after the admission.
+func TestLatePasswordTellsEncodersApart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := openTheatre(t, newStore(t))
+		showOf := func(login string) show.ID {
+			encoder, _ := h.perform("")
+			defer encoder.End(proxy.ErrPublisherLost)
+
+			requireErr(t, "AddLogin", encoder.AddLogin(t.Context(), login), nil)
+			time.Sleep(time.Minute)
+
+			return h.shows.Latest(stream).ID
+		}
+
+		first := showOf("anna:a")
+		if showOf("anna:a") != first {
+			t.Error("the same password begins a new show")
+		}
+		if showOf("bella:b") == first {
+			t.Error("another password continues the show")
+		}
+	})
+}
+
 func TestWrongPasswordDoesNotOwnAShow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := openTheatre(t, newStore(t))

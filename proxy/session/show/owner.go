@@ -8,10 +8,7 @@ import (
 	"srsx/lb"
 )
 
-// orphanTime is how long an origin may keep the connection of an encoder whose peer has died. SRS takes 30 s for WebRTC.
-const orphanTime = 40 * time.Second
-
-// Claim makes an encoder the owner of a guarded stream's show, unless that has one. Call it only when the encoder is known
+// Claim makes an encoder the owner of a guarded stream's show. Call it only when the encoder is known
 // to be admitted: a client with a wrong password must not keep the right one out. An empty encoder stands for the one that
 // has begun the show. Claim does not block.
 func (r *Register) Claim(ctx context.Context, stream lb.Stream, encoder string) {
@@ -21,7 +18,8 @@ func (r *Register) Claim(ctx context.Context, stream lb.Stream, encoder string) 
 
 	s := r.stateOf(keyOf(stream))
 	encoder = cmp.Or(encoder, s.encoder)
-	if s.isOwned || s.phase == closed || encoder == "" || r.store.Tables().Len() >= maxRows {
+	isOwner := s.isOwned && s.encoder == encoder
+	if isOwner || s.phase == closed || encoder == "" || r.store.Tables().Len() >= maxRows {
 		return
 	}
 
@@ -29,35 +27,32 @@ func (r *Register) Claim(ctx context.Context, stream lb.Stream, encoder string) 
 	r.setLater(ctx, s.next(onAir, encoder, time.Now()))
 }
 
-// HasOtherOwner reports whether another encoder has claimed the latest show of a guarded stream.
-func (r *Register) HasOtherOwner(stream lb.Stream, encoder string) bool {
-	if !r.HasShows() {
-		return false
+// HasOtherEncoder reports whether the latest show of a guarded stream is that of another encoder, and whether that has claimed it.
+func (r *Register) HasOtherEncoder(stream lb.Stream, encoder string) (isOther, isOwner bool) {
+	if !r.HasShows() || !r.IsGuarded(stream) {
+		return false, false
 	}
 
 	s := r.stateOf(keyOf(stream))
 
-	return s.isOwned && s.encoder != encoder && r.guard.IsGuarded(stream)
+	return s.encoder != "" && s.encoder != encoder, s.isOwned
 }
 
-// WasInterrupted reports whether this process has just started, and the one before has not seen the end of a stream's show.
-func (r *Register) WasInterrupted(stream lb.Stream) bool {
-	if r == nil || time.Since(r.started) > orphanTime || !r.HasShows() {
-		return false
+// NoteLogin keeps a digest of the password that the encoder of the latest show has sent after its admission. It does not block.
+func (r *Register) NoteLogin(ctx context.Context, stream lb.Stream, login string) {
+	if id := r.Latest(stream).ID; id != "" {
+		r.setLater(ctx, loginRow(id, login))
 	}
-
-	s := r.stateOf(keyOf(stream))
-
-	return s.phase == onAir && s.since < r.started.UnixMilli()
 }
 
-// HadEncoderLately reports whether the encoder of a show has come or gone so recently that an origin may still list it.
-func (r *Register) HadEncoderLately(stream lb.Stream) bool {
-	if !r.HasShows() {
-		return false
-	}
+// HasLogin reports whether NoteLogin has got this password for the latest show.
+func (r *Register) HasLogin(stream lb.Stream, login string) bool {
+	id := r.Latest(stream).ID
+	want := loginRow(id, login)
 
-	s := r.stateOf(keyOf(stream))
+	return id != "" && r.get(want.Key) == want.Value
+}
 
-	return s.phase != "" && s.age() < orphanTime
+func loginRow(id ID, login string) row {
+	return row{Key: id.key() + "/login", Value: string(id) + " " + digest(string(id)+login)}
 }

@@ -17,7 +17,7 @@ import (
 
 const (
 	// table has a row for each stream, with the start of its latest show in Unix milliseconds. Further rows have the
-	// ends of playlists (origins.go), and the state of the show (breaks.go).
+	// ends of playlists (origins.go), the state of the show (breaks.go), its login (owner.go) and its feed (feed.go).
 	table = "shows"
 	// unnamed is the value for a show without an identity: one that began under an older release, or unguarded.
 	unnamed = "0"

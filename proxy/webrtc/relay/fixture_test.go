@@ -87,6 +87,7 @@ func (*fakeSession) Dial(context.Context) (net.Conn, error)              { panic
 func (*fakeSession) Unreachable(context.Context, lb.Origin, error) error { panic("no dial") }
 func (*fakeSession) Permit() *proxy.Permit                               { return proxy.UnguardedPermit() }
 func (*fakeSession) Meter() *meter.Session                               { return &meter.Session{} }
+func (*fakeSession) AddLogin(context.Context, string) error              { return nil }
 func (*fakeSession) NoteFailure(error)                                   {}
 
 func (s *fakeSession) Count(in, out int64) {
