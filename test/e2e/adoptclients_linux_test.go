@@ -180,6 +180,11 @@ func (d *differential) tryHTTP(ctx context.Context, c drawnClient, addr, query s
 	}
 	defer response.Body.Close()
 
+	if response.StatusCode >= http.StatusInternalServerError {
+		reason, _ := io.ReadAll(io.LimitReader(response.Body, 200))
+		d.t.Logf("%s for %+v: %q", response.Status, c, reason)
+	}
+
 	_, err = io.ReadFull(response.Body, make([]byte, 20)) // more than the header of FLV
 
 	return err == nil && response.StatusCode < http.StatusMultipleChoices

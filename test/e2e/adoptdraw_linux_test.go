@@ -49,6 +49,7 @@ func drawMediaMTX(r *rand.Rand, seed int) drawnServer {
 		publishers = "authInternalUsers:\n- {user: anna, pass: 'yes', ips: [INSIDE], permissions: [{action: publish}]}\n"
 		both       = "permissions: [{action: publish}, {action: read}]}\n"
 		fromList   = "MTX_AUTHINTERNALUSERS_0_"
+		anywhere   = "0.0.0.0/0,::/0" // MediaMTX 1.17 does not start with an empty list in a variable
 	)
 
 	ips := drawOne(r, "INSIDE", "INSIDE, 'fd00::3'")
@@ -59,7 +60,7 @@ func drawMediaMTX(r *rand.Rand, seed int) drawnServer {
 		{variables: []string{"MTX_PATHDEFAULTS_READUSER=anna", "MTX_PATHDEFAULTS_READPASS=yes"}},
 		{file: "authInternalUsers:\n- {user: any, ips: [127.0.0.1, '::1'], " + both + "- {user: anna, pass: 'yes', " + both},
 		{file: publishers + readers + "- {user: any, permissions: [{action: read, path: lobby}]}\n"},
-		{variables: []string{fromList + "USER=anna", fromList + "PASS=yes", fromList + "IPS=" + drawOne(r, "", "INSIDE,127.0.0.1")}},
+		{variables: []string{fromList + "USER=anna", fromList + "PASS=yes", fromList + "IPS=" + drawOne(r, anywhere, "INSIDE,127.0.0.1")}},
 		{file: publishers + "- {user: any, ips: [INSIDE, 127.0.0.1], permissions: [{action: read}]}\n"},
 	}
 
