@@ -99,6 +99,7 @@ type playlist struct {
 	leftRuns    int           // number of the last run that Leave was called for, plus one
 	leaving     chan struct{} // closed when the departure ends; nil: there is none
 	arrival     Arrival       // of the next run
+	stopover    formerRun     // see [Departure.NoteStopover]; may be zero
 	views       map[string]*view
 	label       Label
 	parsed      weak.Pointer[view] // the last version, with only its window and its text

@@ -207,6 +207,21 @@ func TestPlaylistGoesOn(t *testing.T) {
 			p.require(b, playlist("b", 0, 2), "7 a7 a8 a9 | b1", "#EXTINF:0.500,\nb1.ts")
 			p.require(b, playlist("b", 0, 3), "8 a8 a9 | b1 b2", "#EXTINF:0.500,\nb1.ts\n#EXTINF:2,\n")
 		},
+		"after what a stopover has left": func(p *peer) {
+			departure := p.Leave(p.request, a)
+			departure.End()
+			departure.NoteStopover(b, playlist("b", 0, 1))
+
+			p.require(b, playlist("b", 0, 2), "7 a7 a8 a9")
+			p.require(b, playlist("b", 0, 2)+"#EXT-X-DISCONTINUITY\n#EXTINF:2,\nb2.ts\n", "8 a8 a9 | b2")
+		},
+		"at a stopover that has forgotten the stream": func(p *peer) {
+			departure := p.Leave(p.request, a)
+			departure.End()
+			departure.NoteStopover(b, playlist("b", 0, 1))
+
+			p.require(b, playlist("b", 0, 1), "8 a8 a9 | b0")
+		},
 		"after a handoff, for a new audience": func(p *peer) {
 			time.AfterFunc(10*time.Second, p.Leave(p.request, a).End)
 			p.request.Audience = "another"

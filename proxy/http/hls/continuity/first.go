@@ -24,12 +24,24 @@ func (p *playlist) firstOfRun(w, before *window, server lb.OriginID) int {
 	if origin == p.Origin {
 		return first
 	}
+
+	// A stopover outlasts its first segment. So an origin that lists only one has started again.
+	if p.stopover.Origin == origin && w.next() > 1 && w.follows(&p.stopover) {
+		first = max(first, w.resumption(p.stopover.Next))
+	}
+
 	former := append([]formerRun{p.ending(before, false)}, p.Former...)
 	at := slices.IndexFunc(former, func(f formerRun) bool { return f.Server == server })
-	if at < 0 || w.next() < former[at].Next || w.renames(former[at].Next-1, former[at].Last) {
+	if at < 0 || !w.follows(&former[at]) {
 		return first
 	}
+
 	return max(first, w.resumption(former[at].Next))
+}
+
+// follows reports whether an origin has kept its numbers since a run ended there.
+func (w *window) follows(ended *formerRun) bool {
+	return w.next() >= ended.Next && !w.renames(ended.Next-1, ended.Last)
 }
 
 // resumption returns the first new segment of an origin that was left before the number next. It

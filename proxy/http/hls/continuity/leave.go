@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"maps"
+	"strings"
 	"time"
 
 	"srsx/proxy/origin/fingerprint"
@@ -59,6 +60,21 @@ func (d *Departure) End() {
 
 	close(p.leaving)
 	p.leaving = nil
+}
+
+// NoteStopover takes the playlist of an origin that the stream has left again before a run began there. If the stream
+// returns, that origin still lists those segments, and players have had their media. It may follow End.
+func (d *Departure) NoteStopover(origin fingerprint.Full, text string) {
+	w := parse(text, origin)
+	if w == nil {
+		return
+	}
+
+	p := d.playlist
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	p.stopover = formerRun{Origin: origin, Next: w.next(), Last: strings.Clone(w.last().name())}
 }
 
 // awaitDeparture returns the viewer's last playlist during a departure, and otherwise nil. A viewer

@@ -33,7 +33,8 @@ type handoff struct {
 	fetcher   *Fetcher
 	departure *continuity.Departure
 	old       *recording
-	listed    int // segments of old that the tracker has
+	stopover  *reader // of the last origin that stopped being the primary before the seam; may be nil
+	listed    int     // segments of old that the tracker has
 
 	oldHasStopped bool // it writes no more segments
 	oldHasEnded   bool // it had stopped before the handoff began
@@ -93,6 +94,7 @@ func (f *Fetcher) runHandoff(h *handoff, from lb.Origin, withheld int) {
 		ctx, cancel := context.WithCancel(f.ctx)
 		defer cancel()
 
+		defer h.noteStopover(ctx) // after the end, so that no viewer waits for it
 		defer departure.End()
 
 		l, _ := h.old.list(ctx, f.Client.Timeout)
@@ -144,6 +146,17 @@ func (h *handoff) follow(ctx context.Context) {
 	}
 }
 
+func (h *handoff) noteStopover(ctx context.Context) {
+	if h.stopover == nil {
+		return
+	}
+
+	l, _ := h.stopover.list(ctx, probeTimeout)
+	if l != nil {
+		h.departure.NoteStopover(route.FingerprintOf(h.stopover.Origin), l.text)
+	}
+}
+
 // patience is shorter than the time for which the tracker serves the last playlist.
 func (h *handoff) patience() time.Duration {
 	return max(minHandoff, 2*h.old.listing.Target+startup)
@@ -182,6 +195,7 @@ func (h *handoff) join(ctx context.Context, to lb.Origin) (done bool) {
 		case <-check:
 			check = time.After(pollInterval)
 			if placement, _, _ := h.fetcher.Streams.Finder.Lookup(h.Tracked.Stream); placement.Origin != to.ID {
+				h.stopover = next.reader
 				return false
 			}
 			continue
