@@ -49,6 +49,8 @@ func (m *Machine) askWhetherKicked(s *Snapshot) {
 		m.finish(m.Cause)
 	case m.Step != pausingBeforeQuestion:
 		m.begin(pausingBeforeQuestion, pause(s, delays[m.questions]))
+	case s.mayBeRepublished():
+		m.begin(pausingBeforeQuestion, pause(s, publisherPoll))
 	case !s.Placement.Publishing, s.Placement.Found():
 		m.finish(m.Cause)
 	default:
@@ -96,7 +98,7 @@ func (m *Machine) awaiting(s *Snapshot, findErr error) {
 // expectsPublisher reports whether this peer's own state gives a player a reason to wait.
 func (s *Snapshot) expectsPublisher(waited time.Duration) bool {
 	seen := &s.Memory.publication
-	if seen.isOnAir || s.mayReturn(waited) {
+	if seen.isOnAir || s.mayBeRepublished() || s.mayReturn(waited) {
 		return true
 	}
 
@@ -109,6 +111,14 @@ func (s *Snapshot) expectsPublisher(waited time.Duration) bool {
 	o := s.Memory.outage // the player may have failed over before its publisher
 
 	return o != nil && !o.unpublished && s.since(o.deadline) < s.Grace
+}
+
+// mayBeRepublished reports whether an unpublish may only be the end of an earlier grace. If the encoder has returned at
+// another peer and was lost again, that peer still has a grace, and publishes the stream once more.
+func (s *Snapshot) mayBeRepublished() bool {
+	seen := &s.Memory.publication
+
+	return s.Grace > 0 && !seen.isFound && s.since(seen.endedAt) < republishTime
 }
 
 // mayReturn reports whether an unpublished stream is likely to come back. waited is the time for which the player

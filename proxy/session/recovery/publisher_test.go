@@ -43,6 +43,26 @@ func TestPlayerOutwaitsAnOutageOfTheEncodersLine(t *testing.T) {
 	}
 }
 
+// An encoder is lost, returns at another peer, and is lost again. The first grace ends during the second.
+func TestPlayerOutlastsTheEndOfAnEarlierGrace(t *testing.T) {
+	for _, state := range []recovery.State{recovery.Closed, recovery.Awaiting} {
+		w := newWorld(state)
+		w.Observe()
+
+		unpublished(w)
+		w.Observe()
+
+		for correctedAt := w.Now.Add(200 * time.Millisecond); w.Now.Before(correctedAt); {
+			action := w.machine.Next(&w.Snapshot, nil)[0]
+			if action.Kind != recovery.Wait {
+				t.Fatalf("%s: the player does %s before the other peer can publish the stream again", state, action.Kind)
+			}
+
+			w.Now = action.Until
+		}
+	}
+}
+
 // awaitPublisher returns how long the player waits before it asks the peers, or ends.
 func (w *world) awaitPublisher() time.Duration {
 	began := w.Now

@@ -33,6 +33,8 @@ const (
 	// takeoverTime is how old a publisher's session may be when the origin closes the players of the one before.
 	// WebRTC needs handshakes first, and MediaMTX then waits up to 2 s for the tracks.
 	takeoverTime = 3 * time.Second
+	// republishTime is how long a peer may need to correct an unpublish by another peer.
+	republishTime = 300 * time.Millisecond
 	// unpublishDelay is the most time between a clean unpublish in the shared state and the last media.
 	// It includes one second for the sampling of media.
 	unpublishDelay = 1500 * time.Millisecond
