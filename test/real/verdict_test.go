@@ -141,10 +141,12 @@ func (p *performance) experienceAlone(control *viewer, tracks []track) experienc
 	return alone
 }
 
-// rejoinsWithoutPicture is a condition of docs/reference/promises.md: with only one IDR picture, SRS writes the
-// parameter sets only into its first HLS segment. The viewer of the origin alone does not show that, because it stays.
+// rejoinsWithoutPicture is a condition of docs/reference/clients.md: in MPEG-TS, SRS writes the parameter sets only
+// with an IDR picture. The viewer of the origin alone does not show that, because it stays.
 func (p *performance) rejoinsWithoutPicture(v *viewer) bool {
-	return v.protocol == hls && p.is(realorigin.SRS) && p.hasOneIDR() && slices.Contains(v.rows, ownPeerRow)
+	isMuxedBySRS := (v.protocol == hls || v.protocol == ts) && p.is(realorigin.SRS)
+
+	return isMuxedBySRS && p.hasOneIDR() && slices.Contains(v.rows, ownPeerRow)
 }
 
 // afterOutage adds what an outage has also cost the viewer of the origin alone. If that one has lost
