@@ -193,3 +193,29 @@ func BenchmarkFanOut(b *testing.B) {
 	cancel()
 	viewers.Wait()
 }
+
+func TestViewerGetsNoPictureBeforeTheFirstHeader(t *testing.T) {
+	h := edge.NewHub(0)
+	v := play(t, h)
+
+	p, err := h.Publish("s")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	sound := edge.Message{Type: 8, Data: []byte{0xaf, 1, 1}}
+	for _, m := range []edge.Message{head()[2], sound, frame(1, 10), head()[1], frame(2, 10)} {
+		p.Write(m)
+	}
+
+	var kinds []byte
+	for _, m := range next(t, v) {
+		if m.Type == 9 {
+			kinds = append(kinds, m.Data[1])
+		}
+	}
+
+	if string(kinds) != "\x00\x01" {
+		t.Errorf("video packets of the types %v; want the header and the picture after it", kinds)
+	}
+}

@@ -35,14 +35,15 @@ type stream struct {
 
 	conversions []*conversion
 
-	headers       []trackHeader // in force: metadata first, then codec configurations
-	headerSegment *segment      // the same as a segment
-	hasVideo      bool
-	dormant       []trackHeader // withheld from new viewers until their track has a frame
-	frames        int           // so far
-	run           run
-	lastWrite     time.Time
-	resumedAt     time.Time // end of the last silence
+	headers         []trackHeader // in force: metadata first, then codec configurations
+	headerSegment   *segment      // the same as a segment
+	hasVideo        bool
+	hasVideoStarted bool          // a video message has been passed on
+	dormant         []trackHeader // withheld from new viewers until their track has a frame
+	frames          int           // so far
+	run             run
+	lastWrite       time.Time
+	resumedAt       time.Time // end of the last silence
 
 	latest     *segment
 	group      *segment    // the segment before the cached key frame, or nil
@@ -79,6 +80,17 @@ func (s *stream) addTrack(m Message) {
 	m.Data = tag.Marked(m.Type, m.Data)
 	role, tr := splice.Classify(m)
 	now := time.Now()
+
+	// SRS passes on the pictures of an SRT encoder that starts within a group. If ffmpeg gets one of them before
+	// the header, it decodes no later picture either.
+	if m.Type == splice.Video && !s.hasVideoStarted {
+		hasOtherHeaders := len(s.headers) > 0
+		if role == splice.Frame && hasOtherHeaders {
+			return
+		}
+
+		s.hasVideoStarted = true
+	}
 
 	s.observe(m, role, tr, now)
 	s.lineup.Store(withTrack(s.lineup.Load(), m))
