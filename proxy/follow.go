@@ -46,6 +46,8 @@ const PlayersFirst = 100 * time.Millisecond
 type Target struct {
 	Origin lb.Origin
 	Role   Role
+	// IsFailing tells a publisher that this peer's last check of the origin has failed. The balancer may take longer.
+	IsFailing bool
 }
 
 // Targets are a publisher's copies, or a player's origin followed by the next one during a move.

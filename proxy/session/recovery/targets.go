@@ -10,7 +10,7 @@ import (
 // Targets returns the origins that the session should be connected to. Package failover opens and closes
 // connections to match them. It gives up an origin that is missing here, which starts a recovery in [Lost].
 func (s *Snapshot) Targets() proxy.Targets {
-	own := proxy.Targets{{Origin: s.Own.Origin, Role: proxy.Live}}
+	own := proxy.Targets{{Origin: s.Own.Origin, Role: proxy.Live, IsFailing: s.Own.IsFailing && s.Request.Publish}}
 
 	if !s.IsCovered() {
 		if s.isSuperseded() || s.isLost(&s.Own) {
@@ -27,7 +27,7 @@ func (s *Snapshot) Targets() proxy.Targets {
 			o = &s.Own // the run that the session is connected to
 		}
 		if !s.isLost(o) {
-			all = append(all, proxy.Target{Origin: o.Origin, Role: s.Copies[i].Role})
+			all = append(all, proxy.Target{Origin: o.Origin, Role: s.Copies[i].Role, IsFailing: o.IsFailing})
 		}
 	}
 

@@ -186,7 +186,7 @@ type origin struct {
 	plain     map[[2]uint32]string // by SSRC and sequence number
 
 	isReady, isLeaving bool
-	keyFrames          int
+	keyFrames, stalls  int
 }
 
 // connect adds a link that has no role yet.
@@ -210,6 +210,7 @@ func (e *encoder) connectFirst() *origin {
 func (o *origin) Ready(after time.Duration) { o.isReady = o.isReady || after < time.Second }
 func (o *origin) KeyFrame()                 { o.keyFrames++ }
 func (o *origin) WatchesMedia() bool        { return o.isLeaving }
+func (o *origin) Stalled(error)             { o.stalls++ }
 func (*origin) Flowing()                    {}
 func (*origin) Check()                      {}
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"time"
 
@@ -49,7 +50,7 @@ type link struct {
 	unanswered int // checks
 	checkedAt  time.Duration
 	roundTrip  time.Duration
-	wasGone    bool // the router has given up the origin, and the origin has not answered since
+	wasGone    bool // the origin was found failing, and has not answered since
 	feeding
 }
 
@@ -57,6 +58,7 @@ type link struct {
 type upstream interface {
 	Ready(after time.Duration)
 	Flowing()
+	Stalled(err error)
 	KeyFrame()
 	WatchesMedia() bool
 }
@@ -175,7 +177,12 @@ func (l *link) shakeHands(line *relay.Line) (secure.Keys, error) {
 // is no fault of the origin.
 func (l *link) keepAlive() error {
 	for tick := time.Tick(checkInterval); ; {
-		isGone := l.publisher.session.Targets().Role(l.origin.ID) == proxy.Gone
+		targets := l.publisher.session.Targets()
+		if slices.ContainsFunc(targets, func(t proxy.Target) bool { return t.Origin.ID == l.origin.ID && t.IsFailing }) {
+			l.reportStall()
+		}
+
+		isGone := targets.Role(l.origin.ID) == proxy.Gone
 		if !l.check(isGone) {
 			return fmt.Errorf("%w: it answers no more ICE checks", proxy.ErrOriginEnded)
 		}
@@ -185,6 +192,18 @@ func (l *link) keepAlive() error {
 			return nil
 		case <-tick:
 		}
+	}
+}
+
+// reportStall keeps a link whose time is up, because its origin hangs and has not ended the session. The balancer needs
+// 10 s to declare the only origin down.
+func (l *link) reportStall() {
+	l.publisher.mu.Lock()
+	defer l.publisher.mu.Unlock()
+
+	if l.unanswered >= lastChecks && !l.wasGone {
+		l.wasGone = true
+		l.upstream.Stalled(fmt.Errorf("ICE checks: %w", os.ErrDeadlineExceeded))
 	}
 }
 
