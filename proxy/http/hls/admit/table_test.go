@@ -32,9 +32,10 @@ func (*fakeSession) Dial(context.Context) (net.Conn, error) { return nil, proxy.
 
 func (*fakeSession) Unreachable(context.Context, lb.Origin, error) error { return proxy.ErrUnreachable }
 
-func (*fakeSession) Permit() *proxy.Permit { return proxy.UnguardedPermit() }
-func (*fakeSession) Meter() *meter.Session { return &meter.Session{} }
-func (*fakeSession) NoteFailure(error)     {}
+func (*fakeSession) Permit() *proxy.Permit                  { return proxy.UnguardedPermit() }
+func (*fakeSession) Meter() *meter.Session                  { return &meter.Session{} }
+func (*fakeSession) NoteFailure(error)                      {}
+func (*fakeSession) AddLogin(context.Context, string) error { return nil }
 
 func (*fakeSession) Count(int64, int64) {}
 func (f *fakeSession) End(reason error) {
