@@ -101,7 +101,7 @@ func (p *Predecessor) Run(ctx context.Context, router *routing.Router) {
 	var requests sync.WaitGroup
 	defer requests.Wait()
 	defer cancel()
-	defer func() {
+	defer func() { //nolint:contextcheck // the mirrors also close after ctx has ended
 		for _, mirror := range p.mirrors {
 			mirror.Close()
 		}
