@@ -103,6 +103,7 @@ func (b *build) withShortHistories(tb testing.TB) {
 		{"lb/replicated/timing.go", "restTime =", brief},
 		{"lb/shared/expire.go", "expiryInterval =", "5 * time.Second"},
 		{"proxy/channel/control/catalog.go", "keepDeleted =", brief},
+		{"proxy/http/hls/continuity/recorder.go", "endInterval =", "5 * time.Second"},
 		{"proxy/session/sessions/cuts.go", "maxCuts =", "50"},
 		{"proxy/session/streamkey/tables.go", "keepEnded =", "5 * time.Second"},
 		{"proxy/session/streamkey/tables.go", "keepOpened =", brief},

@@ -90,7 +90,8 @@ func (e *events) run(t *testing.T) {
 }
 
 // finish checks that the events have left no row in the agreed state, except for the last versions of the
-// configuration, the fleet's id, the list of vhosts, and the shows, which expire after a day.
+// configuration, the fleet's id, the list of vhosts, the shows, which expire after a day, and the opened locks, which
+// keep the recordings of their streams closed.
 func (e *events) finish(tb testing.TB) {
 	tb.Helper()
 
@@ -103,7 +104,7 @@ func (e *events) finish(tb testing.TB) {
 
 		left = nil
 		for row := range e.fleet.fetchState(tb, 0).Tables().All() {
-			if !slices.Contains([]string{"config", "fleet", "key-vhost", "shows"}, row.Table) {
+			if !slices.Contains([]string{"config", "fleet", "key-vhost", "shows", "opened-locks"}, row.Table) {
 				left = append(left, row.Table+": "+row.Key)
 			}
 		}

@@ -148,10 +148,11 @@ func (s *soaker) sample(tb testing.TB, usage peertest.Footprint) Sample {
 // tables have their own check in [events.finish].
 func stateLimit(state *fsm.State) int {
 	const others, each = 2 << 10, 100 // origins and members; one placement with its holders
+	const framing = 3 + 9             // of a row: three lengths and the revision
 
 	limit := others + each*state.Len()
 	for row := range state.Tables().All() {
-		limit += len(row.Table) + len(row.Key) + len(row.Value)
+		limit += framing + len(row.Table) + len(row.Key) + len(row.Value)
 	}
 
 	return limit
