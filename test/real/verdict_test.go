@@ -304,7 +304,9 @@ func (p *performance) experience(v *viewer, tracks []track) experience {
 	for i, r := range reports {
 		e[changes] += float64(len(v.connections[i].recording.Playlists.Changes()))
 		e[unserved] += float64(len(v.connections[i].recording.Playlists.Missing()))
-		e[lostCues] += float64(r.LostData)
+		if p.show.encoder == rtmp { // no origin turns SCTE-35 into cue points of FLV
+			e[lostCues] += float64(r.LostData)
+		}
 		e[lostKLV] += float64(r.LostKLV)
 		e[jumps] += float64(r.Picture.Jumps)
 		if v.protocol == srt && p.is(realorigin.SRS) { // MediaMTX drops SCTE-35
