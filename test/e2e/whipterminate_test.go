@@ -16,6 +16,7 @@ import (
 	"github.com/pion/webrtc/v4"
 
 	"srsx/proxy/admin"
+	"srsx/test/kit/origintest"
 	"srsx/test/kit/peertest"
 	"srsx/test/kit/rtctest"
 	"srsx/test/kit/waittest"
@@ -211,7 +212,8 @@ func TestKickAtTheOriginEndsATerminatedEncoder(t *testing.T) {
 	t.Parallel()
 
 	p := peertest.Start(t, peertest.Options{Flags: []string{whipTerminate}})
-	holder := rtctest.Start(t, rtctest.Config{Register: p.Register()})
+	healthy := origintest.Start(t, origintest.Config{}).RTMP() // otherwise the silence would be a hang
+	holder := rtctest.Start(t, rtctest.Config{Register: p.Register(), RTMP: healthy})
 	p.AwaitOrigins(t, 1)
 	encoder := rtctest.Publish(t, rtctest.Dial{URL: "http://" + p.API + whip})
 	requireUnbroken(t, playAt(t, holder), 50)

@@ -5,6 +5,7 @@ package rtctest
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -39,6 +40,9 @@ type Config struct {
 	Bearer string
 	// Links are sent as Link headers.
 	Links []string
+
+	// RTMP is a server whose port the heartbeat names. By default that port answers nothing, so checks by a peer fail.
+	RTMP string
 }
 
 // Seen is a request that came to the API.
@@ -216,7 +220,7 @@ func (o *Origin) heartbeat(ctx context.Context) {
 	}
 	body, err := json.Marshal(map[string]any{
 		"ip": o.config.IP, "server": o.config.Server, "service": "s1", "pid": "1",
-		"rtmp": []string{port(o.tcp.Addr().String())}, "api": []string{port(o.API())}, "rtc": []string{o.RTC()},
+		"rtmp": []string{port(cmp.Or(o.config.RTMP, o.tcp.Addr().String()))}, "api": []string{port(o.API())}, "rtc": []string{o.RTC()},
 	})
 	if err != nil {
 		panic(err)
