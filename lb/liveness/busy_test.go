@@ -43,6 +43,10 @@ func TestWrongVerdictSlowsTheNextOneForAMinute(t *testing.T) {
 		w.watch("a", "1", false)
 		w.watch("b", "1", false)
 
+		// Go runs simultaneous timers in any order. If a tick fell between the end of a probe and its verdict,
+		// a further probe would start, and delay the origin's return.
+		w.after(100 * time.Millisecond)
+
 		for _, want := range []time.Duration{2 * time.Second, 4 * time.Second, 8 * time.Second, 8 * time.Second} {
 			w.requireVerdict(time.Hour, lb.ErrStalled, want)
 		}
