@@ -56,7 +56,7 @@ func (p *Permit) Grant() Grant {
 }
 
 // Show returns the text of the show at the time of the admission; see package show. It is empty for a stream that is
-// open to all, and where the show is not known.
+// open to all, and where the show is not known. A publisher's permit names the show that it sends.
 func (p *Permit) Show() string { return p.show }
 
 // IsLink reports whether the permit is a [LinkPermit]. p may be nil.

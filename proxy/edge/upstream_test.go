@@ -105,6 +105,8 @@ func (s session) Recover(_ context.Context, _ lb.Origin, cause error) error {
 	return cause
 }
 
+func (session) ConfirmShow(context.Context) error { return nil }
+
 func (s session) AwaitPublisher(ended func()) (stop func()) {
 	timer := time.AfterFunc(s.up.grace, ended)
 	return func() { timer.Stop() }

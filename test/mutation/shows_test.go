@@ -36,6 +36,16 @@ func privateShows() map[string]mutation {
 			[]string{"srsx/proxy/session/routing", "-run", "^TestLatePasswordTellsEncodersApart$"},
 			"another password continues",
 		},
+		"a private show is not taken over after a freeze": {
+			"proxy/session/routing/ownshow.go", "r.config.PublishersAt == nil", "true",
+			[]string{"srsx/proxy/session/routing", "-run", "^TestThawedPeerConnectsNoEncoderOfAPastShow$"},
+			"a further connection",
+		},
+		"a private show ends the encoder of the last": {
+			"proxy/session/routing/ownshow.go", "own.Start() < latest.Start()", "own+latest == `-`",
+			[]string{"srsx/proxy/session/routing", "-run", "^TestConnectedEncoderEndsWithItsShow$"},
+			"after its acceptance",
+		},
 		"a private show has its own pull": {
 			"proxy/edge/pulls.go", "entry.mayHaveOtherShow(admittedTo)", "false",
 			[]string{"srsx/proxy/edge", "-run", "^TestViewerOfAnotherShowGetsNoLateFrames$"},

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/proxy/session/show"
 )
 
 // Balancer returns a balancer that forwards requests and reports to the successor. Reads get what
@@ -21,15 +22,27 @@ type remoteBalancer struct {
 // Acquire wraps every error in lb.ErrUndecided, because a client that retries reaches the
 // successor.
 func (b remoteBalancer) Acquire(ctx context.Context, w lb.Want) (lb.Lease, error) {
-	s := b.successor
+	return b.successor.request(ctx, acquireRequest{Want: w})
+}
+
+// ConfirmShow asks the successor, because this process hears of no further show.
+func (b remoteBalancer) ConfirmShow(ctx context.Context, stream lb.Stream, id show.ID) error {
+	_, err := b.successor.request(ctx, acquireRequest{Want: lb.Want{Stream: stream, Protocol: lb.RTMP}, Show: &id})
+
+	return err
+}
+
+func (s *Successor) request(ctx context.Context, r acquireRequest) (lb.Lease, error) {
 	id, reply := s.calls.begin()
 	defer s.calls.forget(id)
 
-	wait := time.Minute
+	r.ID = id
+	r.Wait = time.Minute
 	if deadline, ok := ctx.Deadline(); ok {
-		wait = time.Until(deadline)
+		r.Wait = time.Until(deadline)
 	}
-	if err := s.send(message{Acquire: &acquireRequest{ID: id, Want: w, Wait: wait}}); err != nil {
+
+	if err := s.send(message{Acquire: &r}); err != nil {
 		return lb.Lease{}, fmt.Errorf("%w: %w", lb.ErrUndecided, err)
 	}
 	select {

@@ -14,6 +14,7 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/session/quality"
 	"srsx/proxy/session/routing"
+	"srsx/proxy/session/show"
 )
 
 const (
@@ -78,6 +79,9 @@ type acquireRequest struct {
 	ID   uint64        `json:"id"`
 	Want lb.Want       `json:"want"`
 	Wait time.Duration `json:"wait"`
+
+	// Show, if set, asks instead whether an encoder may still send that show. An older release ignores it, and replies with a lease.
+	Show *show.ID `json:"show,omitempty"`
 }
 
 type acquireReply struct {

@@ -2,6 +2,7 @@ package handover
 
 import (
 	"context"
+	"errors"
 	"io"
 	"sync"
 	"testing"
@@ -68,6 +69,36 @@ func TestOldSessionFollowsItsStream(t *testing.T) {
 	waittest.Eventually(t, "the mirror is gone and the grace runs", func() bool {
 		return len(next.router.Sessions()) == 0 && next.placement(t, "s").Publishing
 	})
+}
+
+func TestOldEncoderEndsWithItsShow(t *testing.T) {
+	t.Parallel()
+
+	old := start(t, nil)
+	err := old.balancer.Register(t.Context(), lb.Registration{Origin: routertest.StaticOrigin("a", "127.0.0.1:1", "")})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	encoder := old.open(t, "private", true)
+	defer encoder.End(nil)
+
+	next := restart(t, old)
+	err = encoder.ConfirmShow(t.Context())
+	if err != nil {
+		t.Fatalf("a further connection in the same show: %v", err)
+	}
+
+	next.shows.Begin(t.Context(), lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "private"}, "another")
+	if encoder.ConfirmShow(t.Context()) == nil {
+		t.Error("the encoder may connect during the next show")
+	}
+
+	var running sync.WaitGroup
+	t.Cleanup(running.Wait)
+	running.Go(func() { _ = next.router.Run(t.Context()) })
+
+	waittest.Eventually(t, "the encoder is ended", func() bool { return errors.Is(context.Cause(encoder.Context()), proxy.ErrNextShow) })
 }
 
 func TestReportsAreSentBeforeTheProcessExits(t *testing.T) {

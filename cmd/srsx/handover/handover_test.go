@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"net/netip"
+	"log/slog"
 	"os"
 	"os/exec"
 	"runtime"
@@ -19,10 +20,13 @@ import (
 
 	"srsx/fsm"
 	"srsx/lb"
+	"srsx/lb/group"
 	"srsx/lb/local"
+	"srsx/lb/shared"
 	"srsx/proxy"
 	"srsx/proxy/origin/health"
 	"srsx/proxy/session/routing"
+	"srsx/proxy/session/show"
 	"srsx/test/kit/proxytest"
 	"srsx/test/kit/routertest"
 	"srsx/test/kit/waittest"
@@ -34,6 +38,7 @@ func TestMain(m *testing.M) { proxytest.VerifyMain(m) }
 type process struct {
 	balancer    *local.Balancer
 	router      *routing.Router
+	shows       *show.Register
 	ports       *Ports
 	predecessor *Predecessor                 // nil for the first process
 	beforeState func()                       // optional
@@ -50,10 +55,20 @@ func start(t *testing.T, snapshot []byte) process {
 		}
 		config.Previous = state
 	}
+	config.Store = shared.New(shared.Config{Schema: show.Tables()})
 	b := local.New(config)
 	t.Cleanup(func() { _ = b.Close() })
-	return process{ports: Inherit(""), balancer: b, router: routing.New(b, routing.Config{PlaceTimeout: 20 * time.Second, PublisherGrace: time.Hour})}
+
+	shows := show.NewRegister(config.Store, group.New("p", "p"), guardedName("private"), slog.New(slog.DiscardHandler))
+	router := routing.New(b, routing.Config{PlaceTimeout: 20 * time.Second, PublisherGrace: time.Hour, Shows: shows})
+
+	return process{ports: Inherit(""), balancer: b, router: router, shows: shows}
 }
+
+// guardedName guards the streams with one name.
+type guardedName string
+
+func (n guardedName) IsGuarded(stream lb.Stream) bool { return stream.Name == string(n) }
 
 func (p process) open(t *testing.T, name string, publish bool) proxy.Session {
 	t.Helper()

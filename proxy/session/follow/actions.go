@@ -81,6 +81,11 @@ func (f *Follower) connect(ctx, overlap context.Context, a failover.Open) (Conn,
 		}
 	}
 
+	err := f.session.ConfirmShow(ctx)
+	if err != nil {
+		return nil, err
+	}
+
 	return f.protocol.Open(ctx, a.Origin, Upstream{f, a.ID})
 }
 

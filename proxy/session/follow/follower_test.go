@@ -21,6 +21,7 @@ type stage struct {
 
 	ctx     context.Context //nolint:containedctx // what the interface hands out
 	opening chan struct{}   // Open waits for it
+	showErr error           // of ConfirmShow
 
 	mu      sync.Mutex // guards what follows
 	origin  lb.OriginID
@@ -88,6 +89,8 @@ func (s *stage) Joined(origin lb.Origin, _ error) {
 
 func (s *stage) Recover(_ context.Context, _ lb.Origin, cause error) error { return s.recover(cause) }
 
+func (s *stage) ConfirmShow(context.Context) error { return s.showErr }
+
 func (s *stage) Open(_ context.Context, origin lb.Origin, u follow.Upstream) (follow.Conn, error) {
 	<-s.opening
 	return conn{s, string(origin.ID), u}, nil
@@ -144,6 +147,20 @@ func TestConnectionThatOpensTooLateIsClosed(t *testing.T) {
 		if f.Settle() == nil {
 			t.Error("Settle = nil after Stop")
 		}
+	})
+}
+
+func TestNothingOpensForAShowThatIsOver(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStage(t)
+		s.showErr = proxy.ErrNextShow
+		close(s.opening)
+
+		f := s.start()
+		defer f.Stop()
+
+		s.move("b")
+		s.want(t, "")
 	})
 }
 

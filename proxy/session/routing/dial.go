@@ -41,6 +41,9 @@ func (s *session) Dial(ctx context.Context) (net.Conn, error) {
 
 		machine := recovery.Machine{State: recovery.Unreached, Cause: err, DialedAt: began}
 		err = follow.Drive(ctx, &recoverer{session: s, from: origin, machine: machine})
+		if err == nil {
+			err = s.ConfirmShow(ctx)
+		}
 		if err != nil {
 			return nil, err
 		}

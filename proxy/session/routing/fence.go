@@ -82,6 +82,8 @@ func (k *fenceKeeper) review(ctx context.Context) {
 		return
 	}
 
+	r.endPastEncoders() // the other peers may have named a new show
+
 	isDue := time.Now().After(k.dueAt)
 	if isDue || r.gate.fence.Load() != nil {
 		r.gate.noteSightings(next)
@@ -96,7 +98,7 @@ func (k *fenceKeeper) review(ctx context.Context) {
 func (k *fenceKeeper) look(ctx context.Context, next *showFence) (isInContact bool) {
 	r := k.router
 
-	isDecisive := r.Decisive() == nil && (r.config.IsLogSilent == nil || !r.config.IsLogSilent())
+	isDecisive := r.isLogWorking()
 	if !r.config.Shows.HasShows() { // a peer that starts may not have read them yet
 		return isDecisive
 	}
@@ -125,6 +127,10 @@ func (k *fenceKeeper) look(ctx context.Context, next *showFence) (isInContact bo
 	hasMissedNothing := hasLog || r.gate.fence.Load() == nil || members == 1
 
 	return hasMissedNothing && (reached >= members || isElecting)
+}
+
+func (r *Router) isLogWorking() bool {
+	return r.Decisive() == nil && (r.config.IsLogSilent == nil || !r.config.IsLogSilent())
 }
 
 // askForShows returns the number of peers that have answered, with this one.
@@ -160,7 +166,7 @@ func (f *showFence) noteContact(period time.Duration) {
 func (r *Router) answerShowsOnAir(group.Nothing) showsOnAir {
 	streams := r.graces.streams()
 	for _, e := range r.All() {
-		if e.Request.Publish && e.Bytes() > 0 { // otherwise the origin may yet refuse it
+		if e.Request.Publish && e.Bytes() > 0 && checkEncoder(e) == nil { // without bytes, the origin may yet refuse it
 			streams = append(streams, e.Request.Stream)
 		}
 	}

@@ -23,12 +23,12 @@ func (s *session) reconcile(command *lb.Event) {
 		return
 	}
 
-	var reason error
+	reason := s.checkShow() // first, or the encoder of a past show could reclaim the stream
 	var targets proxy.Targets
 	var mayReclaim bool
 	s.look(func(now *recovery.Snapshot) {
 		if command != nil {
-			reason = now.Obey(*command)
+			reason = cmp.Or(reason, now.Obey(*command))
 		}
 
 		reason = cmp.Or(reason, now.Ending())

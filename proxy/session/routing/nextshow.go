@@ -82,7 +82,10 @@ func (r *Router) beginShow(ctx context.Context, s *session) bool {
 	_, _, isPlaced := r.Balancer().Lookup(stream)
 	followsAnother := isPlaced && r.config.Shows.Latest(stream).ID != ""
 
+	s.isUndecided.Store(true) // first, so that its own show does not end it
 	next := nextShow{Stream: stream, Show: r.config.Shows.Begin(ctx, stream, s.encoder()), Within: renewalTime}
+	s.joinLatestShow()
+
 	if s.Grant().IsAuthenticated() {
 		s.claimShow(ctx)
 	}
@@ -129,6 +132,7 @@ func (r *Router) announceShow(ctx context.Context, next nextShow) group.Gaps {
 // answerNextShow also finds the viewers that wait under another spelling of the stream.
 func (r *Router) answerNextShow(ctx context.Context, next nextShow) (bool, error) {
 	r.config.Shows.Hear(next.Show)
+	r.endPastEncoders()
 	r.EndKeyless(map[lb.Stream]time.Time{next.Stream: r.KeylessCutoff(next.Stream)})
 
 	stream := identify.Canonical(next.Stream)
@@ -174,6 +178,7 @@ func (r *Router) showJob() jobs.Job {
 		r.endKeyless()
 
 		if r.config.Shows.HasShows() {
+			r.endPastEncoders()
 			r.renewAll(ctx, r.overdue(r.All()), renewalTime)
 		}
 	}

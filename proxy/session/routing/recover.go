@@ -22,6 +22,8 @@ func (s *session) Recover(ctx context.Context, from lb.Origin, cause error) erro
 		return ended
 	}
 
+	s.isUndecided.Store(false)
+
 	ctx, cancel := s.bounded(ctx)
 	defer cancel()
 

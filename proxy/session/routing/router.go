@@ -30,8 +30,9 @@ import (
 type Router struct {
 	*sessions.Table
 	connector
-	gate     gate
-	renewals singleflight.Group // by session and show
+	gate          gate
+	renewals      singleflight.Group // by session and show
+	showQuestions singleflight.Group // see hasAskedAll
 
 	aloneSince atomic.Pointer[time.Time] // see rejoinJob; usually nil
 }
@@ -186,6 +187,7 @@ func (r *Router) open(ctx context.Context, s *session) error {
 	s.hooked = admitted.hookedStreams
 
 	r.gate.awaitFirstContact(ctx, &s.Request)
+	s.joinLatestShow()
 	s.contested = s.Request.Publish && r.gate.isPublished(s.Request.Stream)
 	mayBeginShow, err := r.awaitShowStart(ctx, s)
 	if err != nil {
@@ -213,6 +215,9 @@ func (r *Router) open(ctx context.Context, s *session) error {
 		if err == nil && s.isOriginDown() {
 			_ = s.changeLease(ctx, s.reacquire) // otherwise the dial fails, and starts a recovery
 		}
+	}
+	if err == nil && s.isNewEncoder() { // the origin has any other already
+		err = s.ConfirmShow(unbounded)
 	}
 	if err == nil && s.Request.Protocol != lb.RTMP { // the others do not use Dial
 		s.arriveAt(ctx, s.Origin())

@@ -37,6 +37,8 @@ type session struct {
 	pause, longestPause time.Duration // without media
 
 	reclaiming atomic.Bool // see startReclaim
+	// isUndecided is set while an encoder has begun a show, and the origin has neither accepted nor lost it.
+	isUndecided atomic.Bool
 
 	// Guarded by route.mu.
 	changed   func() // see Watch
@@ -105,7 +107,12 @@ func (s *session) Unreachable(ctx context.Context, failed lb.Origin, cause error
 		s.noteFailure(failed, cause)
 	}
 
-	return follow.Drive(ctx, &recoverer{session: s, from: failed, machine: recovery.Machine{State: recovery.Unreached, Cause: cause}})
+	err := follow.Drive(ctx, &recoverer{session: s, from: failed, machine: recovery.Machine{State: recovery.Unreached, Cause: cause}})
+	if err != nil {
+		return err
+	}
+
+	return s.ConfirmShow(ctx)
 }
 
 func (s *session) End(err error) {

@@ -29,6 +29,11 @@ func (s *session) isNewEncoder() bool { return s.Request.Publish && s.Request.Pe
 func (s *session) claimShow(ctx context.Context) {
 	shows := s.connector.config.Shows
 
+	if s.isUndecided.Load() { // the origin has refused any encoder that has begun a show since
+		s.joinLatestShow()
+		s.isUndecided.Store(false)
+	}
+
 	if s.isNewEncoder() {
 		shows.Claim(ctx, s.Request.Stream, s.encoder())
 	} else if isResumed(&s.Request) { // only the other peer has seen its credentials
@@ -38,7 +43,7 @@ func (s *session) claimShow(ctx context.Context) {
 
 // noteSending is for a publisher whose media flows. The monitor repeats it, because a stream may be locked on air.
 func (s *session) noteSending() {
-	if s.ctx.Err() != nil {
+	if s.ctx.Err() != nil || s.checkShow() != nil {
 		return
 	}
 

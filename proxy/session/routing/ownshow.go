@@ -1,0 +1,190 @@
+package routing
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+
+	"srsx/lb"
+	"srsx/lb/jobs"
+	"srsx/proxy"
+	"srsx/proxy/session/sessions"
+	"srsx/proxy/session/show"
+)
+
+// An encoder belongs to one show, as a viewer does. While its peer is frozen or cut off, the next show may begin at
+// another peer. If the encoder then connected to its origin again, it would take over, and the new guests would get it.
+// So its permit names its show, and its peer catches up with the others before each connection to an origin.
+
+var errShowIsPast = fmt.Errorf("%w (another encoder has begun that)", proxy.ErrNextShow)
+
+// successor is the balancer of an old process, which hears of no show after a hot restart.
+type successor interface {
+	// ConfirmShow calls [Router.ConfirmShow] in the new process.
+	ConfirmShow(ctx context.Context, stream lb.Stream, id show.ID) error
+}
+
+// joinLatestShow makes a publisher the encoder of the show that this peer knows.
+func (s *session) joinLatestShow() {
+	latest := s.connector.config.Shows.Latest(s.Request.Stream).ID
+	if s.Request.Publish && latest != "" {
+		s.SetPermit(proxy.IssuePermit(s.Grant(), true, string(latest)))
+	}
+}
+
+// feedsGuardedShow is false for a channel, whose runners have their own fence.
+func (r *route) feedsGuardedShow() bool {
+	return r.Request.Publish && !isOfChannel(&r.Request) && r.connector.config.Shows.IsGuarded(r.Request.Stream)
+}
+
+func (r *route) ownShow() show.ID { return show.Parse(r.Permit().Show()).ID }
+
+// checkShow returns why an encoder may no longer send, or nil. It reads only local state.
+func (r *route) checkShow() error {
+	if !r.feedsGuardedShow() {
+		return nil
+	}
+
+	return r.connector.checkShowOf(r.Request.Stream, r.ownShow())
+}
+
+// checkShow spares an encoder that still competes with a later one: the origin may refuse that.
+func (s *session) checkShow() error {
+	err := s.route.checkShow()
+	if !errors.Is(err, errShowIsPast) || !s.isUndecided.Load() {
+		return err
+	}
+
+	isOther, isOwner := s.connector.config.Shows.HasOtherEncoder(s.Request.Stream, s.encoder())
+	if isOther && isOwner {
+		return err
+	}
+
+	return nil
+}
+
+func (c *connector) checkShowOf(stream lb.Stream, own show.ID) error {
+	latest := c.config.Shows.Latest(stream).ID
+
+	switch {
+	case c.config.Shows.IsClosed(stream):
+		return proxy.ErrShowEnded
+	case own.Start() < latest.Start():
+		return errShowIsPast
+	default:
+		return nil
+	}
+}
+
+// checkShow knows no show of an encoder that an earlier release has admitted, but only that it began before the mirror.
+func (m *Mirror) checkShow() error {
+	isOfEarlierRelease := m.Request.Publish && m.ownShow() == ""
+	if isOfEarlierRelease && m.connector.config.Shows.Latest(m.Request.Stream).Began.Before(m.created) {
+		return nil
+	}
+
+	return m.route.checkShow()
+}
+
+// checkEncoder is checkShow for a session or a mirror.
+func checkEncoder(e *sessions.Entry) error {
+	return e.Owner.(interface{ checkShow() error }).checkShow() //nolint:errcheck // the table holds nothing else
+}
+
+// endPastEncoders ends the encoders whose show is over.
+func (r *Router) endPastEncoders() {
+	for _, e := range r.All() {
+		err := checkEncoder(e)
+		if err != nil {
+			r.End(e.ID, err)
+		}
+	}
+}
+
+// ConfirmShow implements [proxy.Follower].
+func (s *session) ConfirmShow(ctx context.Context) error {
+	if !s.feedsGuardedShow() {
+		return nil
+	}
+
+	ctx, cancel := s.bounded(ctx)
+	defer cancel()
+
+	var unconfirmed error
+	if next, isHandedOver := s.connector.Balancer().(successor); isHandedOver {
+		unconfirmed = next.ConfirmShow(ctx, s.Request.Stream, s.ownShow())
+	} else {
+		unconfirmed = s.router.catchUpOnShows(ctx)
+	}
+
+	err := s.checkShow()
+	if err != nil {
+		s.Cancel(err)
+		return err
+	}
+
+	return unconfirmed
+}
+
+// ConfirmShow returns nil if an encoder of the old process may still send a show. It waits like [proxy.Follower.ConfirmShow].
+func (r *Router) ConfirmShow(ctx context.Context, stream lb.Stream, id show.ID) error {
+	err := r.catchUpOnShows(ctx)
+	if err != nil {
+		return err
+	}
+
+	return r.checkShowOf(stream, id)
+}
+
+// catchUpOnShows returns nil when this peer knows each show that has begun so far: from the log, or from all members.
+// With Config.ServesAlone, it makes do with those that answer.
+func (r *Router) catchUpOnShows(ctx context.Context) error {
+	if r.config.PublishersAt == nil { // there is no other peer
+		return nil
+	}
+
+	if r.config.ServesAlone {
+		r.catchUpAlone(ctx)
+		return nil
+	}
+
+	for !r.hasReadLog(ctx) && !r.hasAskedAll(ctx) {
+		if !jobs.Sleep(ctx, turnPoll) {
+			return errFenced
+		}
+	}
+
+	return nil
+}
+
+// catchUpAlone asks the log and the members together, because a failover waits for both.
+func (r *Router) catchUpAlone(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, fenceTimeout)
+	defer cancel()
+
+	var asking sync.WaitGroup
+	asking.Go(func() { r.hasReadLog(ctx) })
+	r.hasAskedAll(ctx)
+	asking.Wait()
+}
+
+func (r *Router) hasReadLog(ctx context.Context) bool {
+	return r.isLogWorking() && jobs.Attempt(ctx, fenceDelay, r.config.Group.Barrier) == nil
+}
+
+// hasAskedAll takes fenceTimeout at most. The encoders that wait share one question.
+func (r *Router) hasAskedAll(ctx context.Context) bool {
+	_, err, _ := r.showQuestions.Do("", func() (any, error) {
+		asking, cancel := context.WithTimeout(context.WithoutCancel(ctx), fenceTimeout)
+		defer cancel()
+
+		if r.askForShows(asking, &showFence{}) < len(r.config.Group.Names()) {
+			return nil, errFenced
+		}
+
+		return nil, nil
+	})
+
+	return err == nil
+}
