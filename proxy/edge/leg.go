@@ -16,6 +16,7 @@ import (
 	"srsx/proxy/panics"
 	"srsx/proxy/session/failover"
 	"srsx/proxy/session/follow"
+	"srsx/proxy/transport/freeze"
 )
 
 // leg is a fetch's connection to one origin, and a [follow.Conn]. A goroutine reads its feed.
@@ -163,6 +164,8 @@ func (l *leg) release() {
 func (l *leg) read(ctx context.Context) error {
 	m, err := l.firstMessage()
 	for ; err == nil; m, err = l.feed.Next() {
+		freeze.Await()
+
 		if mustWait := l.receive(m); mustWait {
 			select {
 			case <-ctx.Done():

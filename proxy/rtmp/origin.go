@@ -18,6 +18,7 @@ import (
 	"srsx/proxy/origin/kind"
 	"srsx/proxy/panics"
 	"srsx/proxy/session/identify"
+	"srsx/proxy/transport/freeze"
 	"srsx/proxy/transport/hop"
 	"srsx/proxy/transport/listen"
 	"srsx/proxy/transport/rtmpwire"
@@ -94,6 +95,10 @@ func (c *client) setUpOrigin(ctx context.Context, conn net.Conn, origin lb.Origi
 	err := u.handshake(c, origin, s)
 	if err == nil {
 		err = u.replay(c, origin, s) //nolint:contextcheck // RTMPHabits does no I/O
+	}
+	if err == nil {
+		freeze.Await() // media may have come with the last answer
+		err = context.Cause(ctx)
 	}
 	if err != nil {
 		_ = u.Close()

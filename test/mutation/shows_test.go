@@ -46,6 +46,11 @@ func privateShows() map[string]mutation {
 			[]string{"srsx/proxy/session/routing", "-run", "^TestConnectedEncoderEndsWithItsShow$"},
 			"after its acceptance",
 		},
+		"a private show does not wait in the sockets of a frozen peer": {
+			"proxy/session/routing/thaw.go", "s.ctx.Err() != nil", "s == nil",
+			[]string{"srsx/proxy/session/routing", "-run", "^TestReviewAfterAFreezeWaitsForTheGuestsOfAPastShow$"},
+			"the guest's session is open",
+		},
 		"a private show has its own pull": {
 			"proxy/edge/pulls.go", "entry.mayHaveOtherShow(admittedTo)", "false",
 			[]string{"srsx/proxy/edge", "-run", "^TestViewerOfAnotherShowGetsNoLateFrames$"},

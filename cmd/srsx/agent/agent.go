@@ -316,6 +316,7 @@ func (a *agent) serve(ctx context.Context) error {
 	a.keepOrigins(exclusive, &running)
 
 	a.tasks.Go(func() error { return a.router.Run(ctx) })
+	a.tasks.Go(func() error { return a.watchFreezes(ctx) })
 	a.tasks.Go(func() error { return a.watchFounding(ctx) })
 	a.tasks.Go(func() error { return a.kinds.Run(ctx) })
 	a.tasks.Go(func() error { return a.admin.Run(ctx) })

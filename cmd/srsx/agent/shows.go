@@ -10,6 +10,7 @@ import (
 	"srsx/proxy/origin/kind"
 	"srsx/proxy/session/routing"
 	"srsx/proxy/session/show"
+	"srsx/proxy/transport/freeze"
 )
 
 var errUnknownKind = errors.New("the kind of the origin is not known")
@@ -46,6 +47,15 @@ func (a *agent) publishersAt() routing.ListPublishers {
 
 		return ids, err
 	}
+}
+
+// watchFreezes has nothing to do at a single peer, where no show can begin while it stands still.
+func (a *agent) watchFreezes(ctx context.Context) error {
+	if a.backend.Fleet != nil {
+		freeze.Watch(ctx, func() { a.router.ReviewAfterFreeze(ctx) })
+	}
+
+	return nil
 }
 
 func (a *agent) isLogSilent() bool { return a.backend.Redis != nil && a.backend.Redis.IsSilent() }

@@ -9,6 +9,7 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/http/hls/link"
 	"srsx/proxy/http/hls/route"
+	"srsx/proxy/transport/freeze"
 	"srsx/proxy/transport/http1"
 )
 
@@ -29,6 +30,7 @@ func (s *Server) handler(file route.File, err error) http1.Handler {
 	case err != nil:
 		return s.gate.Refuse(file, err)
 	default:
+		freeze.Await()
 		return s.newRequest(s.gate.Viewer(file))
 	}
 }

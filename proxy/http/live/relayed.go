@@ -7,6 +7,7 @@ import (
 
 	"srsx/proxy"
 	"srsx/proxy/session/follow"
+	"srsx/proxy/transport/freeze"
 	"srsx/proxy/transport/hop"
 	"srsx/proxy/transport/http1"
 )
@@ -26,7 +27,12 @@ func (s *Server) serveRelayed(w *http1.Writer, r *http1.Request, session proxy.S
 	}
 	defer stop(nil)
 	defer response.Close()
+
+	freeze.Await() // media may have come with the head
+
 	switch {
+	case session.Context().Err() != nil:
+		return context.Cause(session.Context())
 	case response.Status >= http.StatusBadRequest:
 		w.RelayError(response)
 		session.End(http1.StatusError(response.Status))

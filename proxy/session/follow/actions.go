@@ -8,6 +8,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy/panics"
 	"srsx/proxy/session/failover"
+	"srsx/proxy/transport/freeze"
 )
 
 // act carries out one action. What may block runs on a goroutine of its own.
@@ -60,6 +61,8 @@ func (f *Follower) open(a failover.Open) {
 			f.send(failover.Ended{ID: a.ID, Err: err})
 			return
 		}
+
+		freeze.Await() // media may have come with the origin's answer
 		f.post(func() { f.opened(a.ID, conn) })
 	}()
 }

@@ -15,6 +15,7 @@ import (
 	"srsx/proxy/session/identify"
 	"srsx/proxy/session/show"
 	"srsx/proxy/session/streamkey"
+	"srsx/proxy/transport/freeze"
 )
 
 // gate admits clients by the limits, the access rules and the hooks, and issues their permits.
@@ -55,6 +56,8 @@ func (g *gate) admit(ctx context.Context, id uint64, req proxy.Request) (p verdi
 	if req.Permit.Grant().By == proxy.ByChannel {
 		return g.admitChannel(&req)
 	}
+
+	freeze.Await()
 
 	err = g.takeSlot(ctx, &req)
 	if err != nil {

@@ -34,6 +34,7 @@ type cutOffPeer struct {
 	router     *routing.Router
 	shows      *show.Register
 	group      *group.Group
+	guard      *access.Guard
 	lease      lb.Lease // of the encoder
 }
 
@@ -85,6 +86,7 @@ func newCutOffPeer(t *testing.T, config routing.Config) *cutOffPeer {
 
 	p.shows = config.Shows
 	p.group = config.Group
+	p.guard = config.Access
 	p.lease = lease
 	p.router = routing.New(p, config)
 

@@ -11,6 +11,7 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/session/sessions"
 	"srsx/proxy/session/show"
+	"srsx/proxy/transport/freeze"
 )
 
 // An encoder belongs to one show, as a viewer does. While its peer is frozen or cut off, the next show may begin at
@@ -108,6 +109,8 @@ func (s *session) ConfirmShow(ctx context.Context) error {
 		return nil
 	}
 
+	freeze.Await()
+
 	ctx, cancel := s.bounded(ctx)
 	defer cancel()
 
@@ -127,8 +130,10 @@ func (s *session) ConfirmShow(ctx context.Context) error {
 	return unconfirmed
 }
 
-// ConfirmShow returns nil if an encoder of the old process may still send a show. It waits like [proxy.Follower.ConfirmShow].
+// ConfirmShow returns nil if a show is still the latest, for a session of the old process. It waits like [proxy.Follower.ConfirmShow].
 func (r *Router) ConfirmShow(ctx context.Context, stream lb.Stream, id show.ID) error {
+	freeze.Await()
+
 	err := r.catchUpOnShows(ctx)
 	if err != nil {
 		return err
@@ -149,7 +154,12 @@ func (r *Router) catchUpOnShows(ctx context.Context) error {
 		return nil
 	}
 
-	for !r.hasReadLog(ctx) && !r.hasAskedAll(ctx) {
+	for !r.hasReadLog(ctx) {
+		hasMissedNothing := r.gate.fence.Load() == nil // the members name only the shows that are on air
+		if hasMissedNothing && r.hasAskedAll(ctx) {
+			return nil
+		}
+
 		if !jobs.Sleep(ctx, turnPoll) {
 			return errFenced
 		}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"srsx/proxy/inet"
+	"srsx/proxy/transport/freeze"
 )
 
 // Socket is a UDP socket. Its methods are safe for concurrent use.
@@ -75,6 +76,7 @@ func (s *Socket) receive() {
 			if !s.connected {
 				path.Remote = netip.AddrPortFrom(from.Addr().Unmap(), from.Port())
 			}
+			freeze.Await()
 			s.serving.Lock()
 			s.handler.call(b[:n], path, nil)
 			s.serving.Unlock()

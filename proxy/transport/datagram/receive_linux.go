@@ -6,6 +6,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"srsx/proxy/transport/freeze"
 	"srsx/proxy/transport/netloop"
 )
 
@@ -67,6 +68,7 @@ func (r *receiver) serve(s *Socket) {
 	n, errno := r.read(s)
 	switch errno {
 	case 0:
+		freeze.Await()
 		r.deliver(s, n)
 	case unix.EAGAIN, unix.EINTR, unix.EBADF:
 	default:

@@ -10,6 +10,7 @@ import (
 
 	"srsx/proxy/inet/tcpinfo"
 	"srsx/proxy/panics"
+	"srsx/proxy/transport/freeze"
 	"srsx/proxy/transport/listen"
 )
 
@@ -41,6 +42,7 @@ func (s *pumpSocket) read() {
 	defer panics.Recover(s.reportPanic)
 	for b := make([]byte, recordSize); s.awaitReading(); {
 		if n, err := s.conn.Read(b); n > 0 { // the next read repeats any error
+			freeze.Await()
 			s.OnRead(b[:n])
 		} else if err != nil {
 			s.OnError(End{Err: normalize(err)})

@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"srsx/proxy/inet/tcpinfo"
+	"srsx/proxy/transport/freeze"
 	"srsx/proxy/transport/netloop"
 )
 
@@ -74,6 +75,7 @@ func (s *loopSocket) Ready(events uint32, now time.Time) {
 	if b, err := s.read(events, now); err != nil {
 		s.config.OnError(End{Err: err})
 	} else if len(b) > 0 {
+		freeze.Await()
 		s.config.OnRead(b)
 	}
 	if events&^unix.EPOLLIN != 0 {

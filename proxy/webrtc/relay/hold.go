@@ -80,9 +80,15 @@ func (f *flow) tryHold() bool {
 	return true
 }
 
-// withholdsMedia reports whether the flow is a player that the router has yet to admit. Origins keep their players from
-// one show to the next, and only a session is checked for that.
+// withholdsMedia reports whether the flow has ended, or is a player that the router has yet to admit. Origins keep their
+// players from one show to the next, and only a session is checked for that.
 func (f *flow) withholdsMedia() bool {
+	select {
+	case <-f.done: // a datagram may have waited since before the end
+		return true
+	default:
+	}
+
 	guards := f.relay.config.GuardsPlaying
 
 	return f.isStray.Load() && guards != nil && guards()

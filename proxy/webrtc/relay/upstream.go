@@ -17,6 +17,7 @@ import (
 	"srsx/proxy/origin/fingerprint"
 	"srsx/proxy/panics"
 	"srsx/proxy/transport/datagram"
+	"srsx/proxy/transport/freeze"
 )
 
 // dialTimeout applies to origins that have a host name or accept only TCP.
@@ -61,6 +62,8 @@ func (t tcpUpstream) Run(send func(b []byte, out *datagram.Sender)) error {
 		if err != nil {
 			return fmt.Errorf("%w: %v", errOrigin, err) //nolint:errorlint // hide io.EOF, which means the client left
 		}
+
+		freeze.Await()
 		send(b[:n], nil)
 	}
 }

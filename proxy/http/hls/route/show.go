@@ -5,6 +5,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy/session/show"
+	"srsx/proxy/transport/freeze"
 	"srsx/proxy/transport/http1"
 )
 
@@ -20,6 +21,8 @@ type ShowRef struct {
 
 // LatestShow returns the latest of those shows, which may be zero.
 func (s *Streams) LatestShow(of ShowRef) show.Show {
+	freeze.Await()
+
 	if of.stream.IsZero() {
 		return s.Shows.Find(of.listed)
 	}
