@@ -82,7 +82,7 @@ func (k *fenceKeeper) review(ctx context.Context) {
 		return
 	}
 
-	r.endPastEncoders() // the other peers may have named a new show
+	r.endPastEncoders(r.All()) // the other peers may have named a new show
 
 	isDue := time.Now().After(k.dueAt)
 	if isDue || r.gate.fence.Load() != nil {

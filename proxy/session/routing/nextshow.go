@@ -132,7 +132,7 @@ func (r *Router) announceShow(ctx context.Context, next nextShow) group.Gaps {
 // answerNextShow also finds the viewers that wait under another spelling of the stream.
 func (r *Router) answerNextShow(ctx context.Context, next nextShow) (bool, error) {
 	r.config.Shows.Hear(next.Show)
-	r.endPastEncoders()
+	r.endPastEncoders(r.OfStream(next.Stream))
 	r.EndKeyless(map[lb.Stream]time.Time{next.Stream: r.KeylessCutoff(next.Stream)})
 
 	stream := identify.Canonical(next.Stream)
@@ -178,7 +178,7 @@ func (r *Router) showJob() jobs.Job {
 		r.endKeyless()
 
 		if r.config.Shows.HasShows() {
-			r.endPastEncoders()
+			r.endPastEncoders(r.All())
 			r.renewAll(ctx, r.overdue(r.All()), renewalTime)
 		}
 	}

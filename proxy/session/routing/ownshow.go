@@ -28,10 +28,21 @@ type successor interface {
 
 // joinLatestShow makes a publisher the encoder of the show that this peer knows.
 func (s *session) joinLatestShow() {
-	latest := s.connector.config.Shows.Latest(s.Request.Stream).ID
-	if s.Request.Publish && latest != "" {
+	if !s.Request.Publish {
+		return
+	}
+
+	if latest := s.connector.config.Shows.Latest(s.Request.Stream).ID; latest != "" {
 		s.SetPermit(proxy.IssuePermit(s.Grant(), true, string(latest)))
 	}
+}
+
+// isOfferedElsewhere reports whether WebRTC media has come before the log says that its offer has published the stream.
+// It must not begin another show, because that would end the session of its own offer.
+func (s *session) isOfferedElsewhere(ctx context.Context) bool {
+	ask := s.connector.config.PublishedElsewhere
+
+	return isResumed(&s.Request) && s.feedsGuardedShow() && ask != nil && ask(ctx, s.Request.Stream).Any()
 }
 
 // feedsGuardedShow is false for a channel, whose runners have their own fence.
@@ -94,8 +105,8 @@ func checkEncoder(e *sessions.Entry) error {
 }
 
 // endPastEncoders ends the encoders whose show is over.
-func (r *Router) endPastEncoders() {
-	for _, e := range r.All() {
+func (r *Router) endPastEncoders(among []*sessions.Entry) {
+	for _, e := range among {
 		err := checkEncoder(e)
 		if err != nil {
 			r.End(e.ID, err)

@@ -12,6 +12,7 @@ import (
 	"srsx/lb/group"
 	"srsx/proxy"
 	"srsx/proxy/session/routing"
+	"srsx/proxy/session/sessions"
 )
 
 // miss makes a change that the peer learns only when it reads the log.
@@ -98,6 +99,32 @@ func TestConnectedEncoderEndsWithItsShow(t *testing.T) {
 
 			requireErr(t, name, context.Cause(encoder.Context()), c.want)
 			requireErr(t, name+", a further connection", encoder.ConfirmShow(t.Context()), c.want)
+		})
+	}
+}
+
+func TestMediaThatIsAheadOfTheLogJoinsTheShowOfItsOffer(t *testing.T) {
+	for _, hasOffer := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			p := startCutOffPeer(t, routing.Config{PublishedElsewhere: func(context.Context, lb.Stream) (found sessions.Publishers) {
+				if hasOffer {
+					found.Add(time.Now())
+				}
+
+				return found
+			}})
+			p.Release(p.lease)
+			time.Sleep(time.Second)
+			offered := p.shows.Latest(stream).ID
+
+			media := request()
+			media.Permit = proxy.ResumedPermit(proxy.Grant{Stream: stream}, true)
+			_, err := p.router.Open(t.Context(), media)
+			requireErr(t, "the media", err, nil)
+
+			if isSame := p.shows.Latest(stream).ID == offered; isSame != hasOffer {
+				t.Errorf("with an offer: %t; the same show: %t", hasOffer, isSame)
+			}
 		})
 	}
 }

@@ -188,7 +188,7 @@ func (r *Router) open(ctx context.Context, s *session) error {
 
 	r.gate.awaitFirstContact(ctx, &s.Request)
 	s.joinLatestShow()
-	s.contested = s.Request.Publish && r.gate.isPublished(s.Request.Stream)
+	s.contested = s.Request.Publish && (r.gate.isPublished(s.Request.Stream) || s.isOfferedElsewhere(ctx))
 	mayBeginShow, err := r.awaitShowStart(ctx, s)
 	if err != nil {
 		r.leave(s, proxy.Usage{}, s.contested)

@@ -40,7 +40,7 @@ func (r *Router) reviewShows(ctx context.Context) {
 		r.raiseFence(ctx)
 	}
 
-	r.endPastEncoders()
+	r.endPastEncoders(r.All())
 	r.endKeyless()
 	r.renewAll(ctx, r.overdue(r.All()), renewalTime)
 }
