@@ -31,7 +31,7 @@ type leg struct {
 
 	// Guarded by hubStream.mu.
 	lead     splice.Lead
-	backlog  *backlog // nil unless one is being skipped
+	replay   splice.Replay
 	activeAt time.Time
 	conn     *net.TCPConn // from the first message on; may be nil
 	silent   *time.Timer  // nil until it is the current leg
@@ -72,9 +72,7 @@ func (l *leg) activate() {
 	if !l.confirmed {
 		l.silent.Stop() // viewers wait for a publisher, and a reconnect would only repeat on_play
 	}
-	if l.timeline.HasUnmarkedKeys() && !l.lead.Complete() {
-		l.backlog = &backlog{began: l.activeAt}
-	}
+	l.replay = l.timeline.ExpectReplay(&l.lead, l.activeAt)
 	for _, m := range l.lead.Take() {
 		l.play(m)
 	}
@@ -119,10 +117,12 @@ func (l *leg) play(m Message) {
 	}
 	l.session.Count(int64(len(m.Data)), 0)
 	l.measure(m)
-	if l.backlog == nil {
+	if l.replay.IsOver() {
 		l.publish(m)
 	} else {
-		l.skipBacklog(m)
+		for _, due := range l.replay.Add(m, time.Now()) {
+			l.publish(due)
+		}
 	}
 	if l.timeline.CodecChanged() && l.hasPlayers {
 		l.end(proxy.ErrCodecChanged)

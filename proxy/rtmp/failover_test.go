@@ -162,6 +162,37 @@ func TestLostCopyIsRepairedAfterItsPlayersHaveMoved(t *testing.T) {
 	s.requireQuietEncoder()
 }
 
+// An origin that sees no key frames keeps many GOPs for a new player.
+func TestLongCacheOfACopyIsNotRepeated(t *testing.T) {
+	t.Parallel()
+	s := newShow(t, variant{}, routing.Config{})
+	own, other := s.placed()
+	s.Balancer.SetPolicy(fsm.Policy{Rules: []fsm.Rule{{Match: "*/*/*", Copies: 2}}})
+	s.runUntil("the copy is live", func() bool {
+		p, _, _ := s.Balancer.Lookup(showStream)
+		return p.StateOn(other) == lb.Live
+	})
+
+	recoveryPoint := []byte{0x27, 1, 0, 0, 0, 0, 0, 0, 3, 6, 6, 0x80}
+	play := func() {
+		s.sent += group
+		body := slices.Concat(recoveryPoint, u32(5), []byte{0x41}, u32(s.sent))
+		_ = s.encoder.Send(s.message(rtmpwire.TypeVideo, body)) // the player's read fails too
+
+		m, err := s.player.ReadMessage()
+		if err != nil || !bytes.Equal(m.Body, body) {
+			t.Fatalf("got %v, %v; want frame %d", m, err, s.sent)
+		}
+	}
+
+	for range 20 {
+		play()
+	}
+
+	s.origins[own].Kill()
+	play()
+}
+
 func TestPlayerGetsNoTornFrame(t *testing.T) {
 	t.Parallel()
 	origin := record(t, func(conn net.Conn, _ string) {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"time"
 
 	"srsx/lb"
 	"srsx/proxy"
@@ -24,6 +25,7 @@ type playing struct {
 	played   bool // the player has got audio or video
 	waiting  bool // for the first frame of a further leg, or of a publisher that returns
 	timeline splice.Timeline
+	replay   splice.Replay       // of the active leg
 	notices  []*rtmpwire.Message // of the end, withheld while the publisher may come back
 }
 
@@ -90,8 +92,20 @@ func (p *playing) play(l *leg, m *rtmpwire.Message) {
 	}
 }
 
-// splice sends the player a message of a later feed, unless the player has it already.
+// splice takes a message of a later feed.
 func (p *playing) splice(l *leg, media splice.Message) {
+	if p.replay.IsOver() {
+		p.sendIfNew(l, media)
+		return
+	}
+
+	for _, due := range p.replay.Add(media, time.Now()) {
+		p.sendIfNew(l, due)
+	}
+}
+
+// sendIfNew sends the player a message, unless the player has it already.
+func (p *playing) sendIfNew(l *leg, media splice.Message) {
 	const dataStart = "\x02\x00\x08onStatus" // SRS's NetStream.Data.Start
 	if p.paused || bytes.HasPrefix(media.Data, []byte(dataStart)) {
 		return
@@ -150,6 +164,7 @@ func (p *playing) activate(next *leg) {
 		}
 	}
 	p.switchFeed()
+	p.replay = p.timeline.ExpectReplay(&next.lead, time.Now())
 	for _, media := range next.lead.Take() {
 		p.splice(next, media)
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"time"
 
 	"srsx/proxy/media/flv"
 	"srsx/proxy/media/splice"
@@ -21,6 +22,7 @@ type output struct {
 	tracks  flv.Tracks // of the player's FLV header
 	retries uint8      // bodies in a row that were dropped for errTracks
 
+	replay   splice.Replay   // of the current body
 	timeline splice.Timeline // last, because it is large and each frame needs the fields above
 }
 
@@ -61,6 +63,13 @@ func (o *output) passTags(d *body, b []byte) []byte {
 
 // flush writes the whole messages that a body holds.
 func (o *output) flush(d *body) (err error) {
+	if !o.replay.IsOver() {
+		err = o.skipReplay(d)
+	}
+	if !o.replay.IsOver() {
+		return err
+	}
+
 	held := d.held()
 	read := 0
 	kept := 0
@@ -91,6 +100,45 @@ func (o *output) flush(d *body) (err error) {
 	}
 	d.discard(read)
 	return err
+}
+
+// skipReplay takes the whole messages that a body holds, until its replay is over.
+func (o *output) skipReplay(d *body) error {
+	read := 0
+	defer func() { d.discard(read) }()
+
+	for !o.replay.IsOver() {
+		m, size, err := o.split(d, d.held()[read:])
+		if size == 0 {
+			return err
+		}
+
+		read += size
+		if m.Type != preamble {
+			o.send(d, m)
+		}
+	}
+
+	return nil
+}
+
+// send writes a message that is not passed on in place.
+func (o *output) send(d *body, m splice.Message) {
+	due := []splice.Message{m}
+	if !o.replay.IsOver() {
+		due = o.replay.Add(m, time.Now())
+	}
+
+	for _, m := range due {
+		raw := m.Data
+		if d.isFLV() {
+			raw = flv.AppendTag(nil, m)
+		}
+
+		if o.admit(d, m, raw) {
+			o.write(o.framed(raw))
+		}
+	}
 }
 
 func (o *output) split(d *body, b []byte) (splice.Message, int, error) {
@@ -152,14 +200,9 @@ func (o *output) switchTo(d *body, lead *splice.Lead) error {
 	o.spliced = o.started
 	o.flowing = false
 	o.timeline.Switch()
+	o.replay = o.timeline.ExpectReplay(lead, time.Now())
 	for _, m := range lead.Take() {
-		raw := m.Data
-		if d.isFLV() {
-			raw = flv.AppendTag(nil, m)
-		}
-		if o.admit(d, m, raw) {
-			o.write(o.framed(raw))
-		}
+		o.send(d, m)
 	}
 	return o.flush(d)
 }

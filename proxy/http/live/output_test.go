@@ -8,11 +8,13 @@ import (
 	"net/http/httputil"
 	"slices"
 	"testing"
+	"testing/synctest"
 
 	"github.com/bluenviron/mediacommon/v2/pkg/formats/mpegts"
 	"github.com/bluenviron/mediacommon/v2/pkg/formats/mpegts/codecs"
 
 	"srsx/proxy/edge"
+	"srsx/proxy/media/codec"
 	"srsx/proxy/media/splice"
 	"srsx/proxy/transport/http1"
 )
@@ -97,6 +99,70 @@ func TestTwoBodiesBecomeTheBytesOfOne(t *testing.T) {
 				t.Errorf("%s in %v: %d bytes, %v; want the %d of one body", ext, size, len(got), err, len(want))
 			}
 		}
+	}
+}
+
+// encodeUnmarked returns frames as SRS makes them from SRT with intra refresh. Each tenth is a recovery point.
+func encodeUnmarked(tb testing.TB, ext string, from, to int) []byte {
+	tb.Helper()
+
+	var b bytes.Buffer
+	video := &mpegts.Track{Codec: &codecs.H264{}}
+	ts := &mpegts.Writer{W: &b, Tracks: []*mpegts.Track{video}}
+	err := ts.Initialize()
+	if ext == ".flv" {
+		b.Write(edge.FLV{}.Header(edge.Video))
+	}
+
+	for n := from; n < to; n++ {
+		units := [][]byte{fmt.Appendf([]byte{0x41}, "frame %d.", n)}
+		if n%10 == 0 {
+			units = slices.Insert(units, 0, []byte{6, 6, 0x80})
+		}
+
+		at := int64(n-from)*40 + 1000
+		if ext == ".ts" {
+			err = errors.Join(err, ts.WriteH264(video, at*90, at*90, units))
+			continue
+		}
+
+		data := []byte{0x27, 1, 0, 0, 0}
+		for _, unit := range units {
+			data = codec.AppendUnit(data, unit)
+		}
+		b.Write(edge.FLV{}.Append(nil, edge.Message{Type: 9, Timestamp: uint32(at), Data: data}))
+	}
+
+	if err != nil {
+		tb.Fatal(err)
+	}
+
+	return b.Bytes()
+}
+
+func TestLongCacheOfTheNextOriginIsNotRepeated(t *testing.T) {
+	for _, ext := range []string{".flv", ".ts"} {
+		synctest.Test(t, func(t *testing.T) {
+			var sent bytes.Buffer
+			out := output{write: func(b []byte) { sent.Write(b) }}
+
+			for _, whole := range [][]byte{encodeUnmarked(t, ext, 0, 205), encodeUnmarked(t, ext, 0, 230)} {
+				d := chunkedBody(ext)
+				err := out.switchTo(d, &splice.Lead{})
+				for read := range slices.Chunk(inChunks(whole, 1000), 333) {
+					err = errors.Join(err, out.forward(d, read))
+				}
+				if err != nil {
+					t.Fatal(err)
+				}
+			}
+
+			for n := range 229 { // in MPEG-TS, nothing marks the end of the last frame
+				if count := bytes.Count(sent.Bytes(), fmt.Appendf(nil, "frame %d.", n)); count != 1 {
+					t.Fatalf("%s: the player gets frame %d %d times", ext, n, count)
+				}
+			}
+		})
 	}
 }
 

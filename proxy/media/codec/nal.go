@@ -185,3 +185,6 @@ func (f *KeyFrameFinder) Read(b []byte) (isKey, done bool) {
 	}
 	return f.last.IsKey(), f.last.IsDecisive()
 }
+
+// Unit returns the role of the last unit that Read has seen. It stays at the first decisive one.
+func (f *KeyFrameFinder) Unit() Unit { return f.last }

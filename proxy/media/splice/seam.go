@@ -27,6 +27,7 @@ func (t *Timeline) Forget() {
 	t.history = history{}
 	t.cues = cues{}
 	t.meeting = meeting{}
+	t.isUnmarked = false
 }
 
 // Settled reports whether the switch is over. A caller may then add [Timeline.Shift] to the

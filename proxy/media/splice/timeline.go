@@ -12,6 +12,7 @@ import (
 	"bytes"
 	"unique"
 
+	"srsx/proxy/media/codec"
 	"srsx/proxy/media/tag"
 	"srsx/proxy/media/ts"
 )
@@ -32,7 +33,7 @@ type Timeline struct {
 	pictureStep  uint8 // between the last two pictures, up to frameTime
 	hasNewHeader bool  // of the video, since the last picture
 	codecChanged bool
-	isUnmarked   bool // the last key frame
+	isUnmarked   bool // the last key frame; see [Replay]
 
 	hasPassengers bool // of MPEG-TS
 
@@ -129,7 +130,7 @@ func (t *Timeline) noteFrame(m Message, role Kind, tr Track) {
 	t.started = true
 	if role == KeyFrame {
 		t.hasKeys = true
-		t.isUnmarked = m.Type == Video && tag.IsMarkedInter(m.Data)
+		t.isUnmarked = t.isUnmarkedKey(m)
 	}
 	if t.isEntry(role) || !tr.IsVideo() {
 		t.noteCodec(m)
@@ -164,14 +165,16 @@ func (t *Timeline) noteCodec(m Message) {
 // their first decoders, so they must then start again.
 func (t *Timeline) CodecChanged() bool { return t.codecChanged }
 
-// HasUnmarkedKeys reports whether the sender of FLV or RTMP took the last key frame for an ordinary picture.
-func (t *Timeline) HasUnmarkedKeys() bool { return t.isUnmarked }
+// isUnmarkedKey reports whether the origin takes a key frame for an ordinary picture. In MPEG-TS, SRS marks no frame at
+// all, so there every recovery point without a mark counts.
+func (t *Timeline) isUnmarkedKey(key Message) bool {
+	if !IsTS(key) {
+		return key.Type == Video && tag.IsMarkedInter(key.Data)
+	}
 
-// CanStartAt reports whether a feed that starts at a key frame would be matched with the frames so far.
-func (t *Timeline) CanStartAt(key Message) bool {
-	_, found := t.history.find(signatureOf(key, KeyFrame), t.latest)
+	_, name := ts.FirstVideo(t.program)
 
-	return found
+	return name == codec.H264 && !ts.IsRandomAccess(key.Data) && isRecoveryPoint(key.Data)
 }
 
 // isEntry reports whether a feed can take over at a frame without a loss. In a stream without key

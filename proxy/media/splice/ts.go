@@ -5,6 +5,7 @@ import (
 	"hash/crc32"
 	"slices"
 
+	"srsx/proxy/media/codec"
 	"srsx/proxy/media/ts"
 )
 
@@ -120,6 +121,19 @@ func sumAfterHead(b []byte) (sum uint32) {
 	}
 
 	return sum
+}
+
+// isRecoveryPoint reports whether a picture of H.264 is a key frame without being an IDR picture.
+func isRecoveryPoint(b []byte) bool {
+	finder := codec.KeyFrameFinder{Codec: codec.H264}
+
+	for pid := ts.PID(b); len(b) >= ts.PacketSize && !finder.Unit().IsDecisive(); b = b[ts.PacketSize:] {
+		if ts.PID(b) == pid {
+			finder.Read(ts.Elementary(b[:ts.PacketSize]))
+		}
+	}
+
+	return finder.Unit() == codec.OpenGOP
 }
 
 // programOf returns the elementary streams of the PMT with which a message ends, or nil.
