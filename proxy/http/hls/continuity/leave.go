@@ -17,6 +17,7 @@ type Departure struct {
 	Run  int
 	Next int       // the origin's number of the first segment that no player has seen
 	Edge time.Time // when the segment before it ended, roughly
+	Last string    // a playlist of just that segment, in the origin's numbers; empty: the viewer has not got it
 
 	// The results, which End applies.
 	Arrival  Arrival // the start of the next run, unless another peer has begun that
@@ -42,7 +43,23 @@ func (t *Tracker) Leave(r Request, origin fingerprint.Full) *Departure {
 	}
 	p.leftRuns = p.Run + 1
 	p.leaving = make(chan struct{})
-	return &Departure{Run: p.Run, Next: p.Next - p.Offset, Edge: cmp.Or(p.edge, time.Now()), playlist: p}
+	return &Departure{Run: p.Run, Next: p.Next - p.Offset, Edge: cmp.Or(p.edge, time.Now()), Last: p.lastSegment(r), playlist: p}
+}
+
+// lastSegment returns [Departure.Last]. p.mu is held.
+func (p *playlist) lastSegment(r Request) string {
+	stored := p.viewOf(r).stored()
+	if stored == nil || stored.next() != p.Next || stored.last().Run != p.Run || stored.last().IsGap {
+		return ""
+	}
+
+	last := stored.last()
+	last.Sequence -= p.Offset
+
+	w := *stored
+	w.Segments = []segment{last}
+
+	return string(w.render("")[0].Text)
 }
 
 // End lets the playlist go on.

@@ -68,11 +68,9 @@ func atKeyFrame(before *timeline, listed int, after *timeline) Seam {
 			continue
 		}
 
+		// An old origin that has failed just before the key frame lacks it, and still has the sound up to it.
 		cut := before.cutBefore(at)
-		var mend soundMend
-		if found {
-			mend = mendSound(before, cut, after.frames[i:], before.frames[at].at-entry.at)
-		}
+		mend := mendSound(before, cut, after.frames[i:], before.timeOf(at)-entry.at)
 
 		return Seam{
 			Old: before.upTo(cut), Skipped: entry.segment, Next: after.from(entry, entry.at, mend),

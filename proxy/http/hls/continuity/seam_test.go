@@ -189,6 +189,24 @@ func TestSeamWaitsForWhatMayStillCome(t *testing.T) {
 	}
 }
 
+// The old origin has failed before it listed the key frame. The next one writes the sound before that frame after it.
+func TestSoundIsNotRepeatedIfTheOldOriginLacksTheKeyFrame(t *testing.T) {
+	old := origin{cuts: []int{0, 64, 128}}
+	next := origin{cuts: []int{101, 192}, batch: 14, shift: 5, late: 100 * time.Millisecond}
+	s := continuity.FindSeam(old.segments(t), 1, next.segments(t))
+
+	var got played
+	got.add(t, s.Old, 0)
+	got.add(t, s.Next, next.shift)
+
+	requireSteps(t, "pictures", got.pictures, pictureEvery, 192)
+
+	lost := 185 - len(got.sound) // the next origin has not written the last frames yet
+	if !slices.IsSorted(got.sound) || lost < 0 || lost >= next.batch {
+		t.Errorf("the sound is %v; want no frame twice, and less than one packet lost", got.sound)
+	}
+}
+
 func TestOtherFormatsAreKeptOrLeftOutWhole(t *testing.T) {
 	segment := func(start time.Duration) continuity.Recorded {
 		return continuity.Recorded{Body: []byte("encrypted"), Start: start, Duration: 10 * time.Second}

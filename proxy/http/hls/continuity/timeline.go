@@ -61,6 +61,15 @@ func (t *timeline) locate(want frame, expected time.Duration) (index int, found 
 	return index, false
 }
 
+// timeOf returns the time of the frame with an index, or the end for the index after the last.
+func (t *timeline) timeOf(index int) time.Duration {
+	if index == len(t.frames) {
+		return t.end
+	}
+
+	return t.frames[index].at
+}
+
 // cutBefore returns the number of frames to keep, up to a key frame. It leaves no segment with only
 // sound, which players may refuse.
 func (t *timeline) cutBefore(index int) int {

@@ -2,6 +2,7 @@ package fetch
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"srsx/lb"
@@ -13,6 +14,7 @@ import (
 	"srsx/proxy/origin/detect"
 	"srsx/proxy/origin/fingerprint"
 	"srsx/proxy/panics"
+	"srsx/proxy/transport/http1"
 )
 
 // maxHandoffMemory bounds the segments that all handoffs compare at a time, in bytes. So does a quarter of the heap's
@@ -97,25 +99,53 @@ func (f *Fetcher) runHandoff(h *handoff, from lb.Origin, withheld int) {
 		defer h.noteStopover(ctx) // after the end, so that no viewer waits for it
 		defer departure.End()
 
-		l, _ := h.old.list(ctx, f.Client.Timeout)
-		if l == nil {
-			return
+		hasBegun := h.begin(ctx, withheld)
+		if hasBegun {
+			h.follow(ctx)
 		}
-
-		h.begin(ctx, l, withheld)
-		for _, segment := range l.Segments[max(len(l.Segments)-segmentsBehind, 0):] {
-			f.Store.Fetch(&h.old.Listing, &segment) // even if the store has no room for the whole playlist
-		}
-
-		h.follow(ctx)
 	}()
 }
 
-// begin lists the segments that end before the move, and records the old origin from the last of them on.
-func (h *handoff) begin(ctx context.Context, l *listing, withheld int) {
+// begin lists the segments that end before the move. It reports false if the playlist cannot be handed off.
+func (h *handoff) begin(ctx context.Context, withheld int) bool {
+	l, err := h.old.list(ctx, h.fetcher.Client.Timeout)
+	if http1.IsOriginFailure(err) || errors.Is(err, http1.ErrDial) {
+		return h.beginWithoutOld() //nolint:contextcheck // a download outlives the handoff
+	}
+	if l == nil {
+		return false
+	}
+
+	h.record(l, withheld) //nolint:contextcheck // a download outlives the handoff
+	h.announce(ctx, 1, h.old.files[0].duration)
+
+	for _, segment := range l.Segments[max(len(l.Segments)-segmentsBehind, 0):] {
+		h.fetcher.Store.Fetch(&h.old.Listing, &segment) //nolint:contextcheck // even if the store has no room for the whole playlist
+	}
+
+	return true
+}
+
+// beginWithoutOld is for an origin that has failed just before the move. The next one may have had the stream before
+// that, so the seam is after the last segment that players have, which the store keeps.
+func (h *handoff) beginWithoutOld() bool {
+	l := parseListing(h.departure.Last)
+	if l == nil {
+		return false
+	}
+
+	h.record(l, 0)
+	h.listed = 1
+	h.oldHasEnded = true
+
+	return true
+}
+
+// record starts the recording of the old origin with the last segment that ends before the move.
+func (h *handoff) record(l *listing, withheld int) {
 	last := max(l.Next.Segment-withheld, h.departure.Next) - 1
 	last = min(max(last, l.Segments[0].Sequence), l.Next.Segment-1)
-	h.old.add(l, last) //nolint:contextcheck // a download outlives the handoff
+	h.old.add(l, last)
 	age := time.Since(h.departure.Edge)
 	for _, s := range l.Segments {
 		if s.Sequence >= h.departure.Next {
@@ -124,7 +154,6 @@ func (h *handoff) begin(ctx context.Context, l *listing, withheld int) {
 	}
 
 	h.old.end = time.Now().Add(-max(age, 0))
-	h.announce(ctx, 1, h.old.files[0].duration)
 }
 
 // follow joins the old origin to the stream's primary, which may change again meanwhile.

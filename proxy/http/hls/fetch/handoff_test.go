@@ -253,6 +253,27 @@ func TestHLSMoveGivesEachPictureOnce(t *testing.T) {
 	})
 }
 
+func TestMoveRepeatsNothingIfTheOldOriginHasJustFailed(t *testing.T) {
+	t.Parallel()
+	atProxyAndEdge(t, func(t *testing.T, m hlsMove) {
+		t.Helper()
+		m.next.shift.Store(-2) // it has the last picture of the old origin too
+		m.Read(t, m.segment)
+		waittest.Eventually(t, "the peer has the newer segments, and asks for the oldest", m.old.servedFirst.Load)
+
+		m.old.Kill()
+		m.move(t, m.next)
+		waittest.Eventually(t, "the handoff polls", func() bool { return m.next.playlists.Load() > 0 })
+		time.Sleep(3 * time.Second) // the rest of its segment; with no key frame in common, only the time tells the seam
+		m.next.segments.Add(1)
+
+		before, after := m.awaitDiscontinuity(t)
+		if got := pictures(t, m.Peer, before) + "|" + pictures(t, m.Peer, after); got != "<8><9><10><11>|<12><13><14>" {
+			t.Errorf("pictures = %s; want each once", got)
+		}
+	})
+}
+
 // On a long link, each download takes seconds.
 func TestMoveDoesNotWaitForSegmentsAfterTheSeam(t *testing.T) {
 	t.Parallel()

@@ -38,17 +38,18 @@ func (f *Fetcher) readerLike(out *http1.OriginRequest, at lb.Origin) *reader {
 func (r *reader) list(ctx context.Context, timeout time.Duration) (*listing, error) {
 	substitute := r.reopenSubstitute(ctx, timeout)
 	if substitute == nil {
-		text, err := r.readPlaylist(ctx, timeout)
-		if errors.Is(err, http1.ErrTimeout) {
-			return nil, err
+		text, readErr := r.readPlaylist(ctx, timeout)
+		if errors.Is(readErr, http1.ErrTimeout) {
+			return nil, readErr
 		}
-		if err == nil && !m3u8.IsMaster(text) {
+		if readErr == nil && !m3u8.IsMaster(text) {
 			return parseListing(string(r.withinShow(ctx, text, &r.URL))), nil
 		}
 
+		var err error
 		substitute, err = r.openSubstitute(ctx, nil, timeout)
 		if err != nil {
-			return nil, err
+			return nil, errors.Join(readErr, err)
 		}
 	}
 	defer substitute.Close()
