@@ -74,7 +74,14 @@ func (l *lead) withMarks(n numbering, r *Request, fresh *view) (_ numbering, isN
 	}
 
 	isAboutToMove := l.movesWith(r) && len(l.Former) > 0 && l.Former[0].Origin == fresh.last().Origin && l.Origin != l.Former[0].Origin
+	last := fresh.startOfLast(time.Since(l.Began)+fresh.pace()/2, fresh.next()) + n.Offset
+
 	missing := l.FirstDiscontinuity - n.apply(fresh.window).last().Discontinuity
+	for _, s := range fresh.between(max(last+maxDrift+1, n.Start+1)-n.Offset, fresh.next()) {
+		if s.Marked { // the encoder has returned since, which the lead's origin has marked too
+			missing++
+		}
+	}
 	if !n.isRewritten() && n.Next > 0 { // with a mark, it counts on from what players have seen
 		missing -= n.discontinuityShift(fresh.window)
 	}
@@ -82,7 +89,6 @@ func (l *lead) withMarks(n numbering, r *Request, fresh *view) (_ numbering, isN
 		return n, false
 	}
 
-	last := fresh.startOfLast(time.Since(l.Began)+fresh.pace()/2, fresh.next()) + n.Offset
 	if isAligned := max(last-l.Start, l.Start-last) <= maxDrift; isAligned {
 		last = l.Start
 	}

@@ -57,7 +57,15 @@ func (b *neighbour) beside(n numbering, fresh *view, first int) numbering {
 
 	n.Next = max(first+offset, least)
 	marks := slices.DeleteFunc(append([]int{b.Start}, b.Marks...), func(mark int) bool { return mark <= n.Next+1 || mark >= b.Next })
-	n.LastDiscontinuity = max(b.LastDiscontinuity-len(marks), 0) - 1
+
+	count := len(marks) // with the origin's own, as for an encoder that has returned
+	for _, s := range fresh.between(n.Next+1-offset, b.Next-offset) {
+		if s.Marked && !slices.Contains(marks, s.Sequence+offset) {
+			count++
+		}
+	}
+
+	n.LastDiscontinuity = max(b.LastDiscontinuity-count, 0) - 1
 
 	next := n.restart(fresh, n.Next-offset, ended)
 	next.Marks = marks

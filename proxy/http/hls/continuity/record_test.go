@@ -112,6 +112,11 @@ func runWithFleet(t *testing.T, tests map[string]func(*fleet)) {
 	}
 }
 
+// withReturn adds the origin's mark for an encoder that has returned with a segment.
+func withReturn(text, segment string) string {
+	return strings.Replace(text, "#EXTINF:2,\n"+segment+".ts", "#EXT-X-DISCONTINUITY\n#EXTINF:2,\n"+segment+".ts", 1)
+}
+
 func TestRenditionsStayInStep(t *testing.T) {
 	c := fingerprint.Full{'c'}
 	moved := func(f *fleet, stream string) *peer {
@@ -119,6 +124,16 @@ func TestRenditionsStayInStep(t *testing.T) {
 		p.get(a, playlist("a", 7, 10))
 		f.move(lb.StreamReplaced, stream, "a", "b")
 		p.requireEnd(b, playlist("b", 0, 1), 10, 1)
+
+		return p
+	}
+	returned := func(f *fleet) *peer { // the encoder of a moved stream, at the segment 18
+		p := moved(f, "hi")
+		for next := 2; next <= 11; next++ {
+			time.Sleep(2 * time.Second)
+			p.get(b, withReturn(playlist("b", max(next-6, 0), next), "b8"))
+		}
+		p.requireEnd(b, withReturn(playlist("b", 5, 11), "b8"), 20, 2)
 
 		return p
 	}
@@ -173,6 +188,15 @@ func TestRenditionsStayInStep(t *testing.T) {
 			moved(f, "hi").get(c, playlist("c", 0, 1))
 			time.Sleep(time.Minute)
 			f.peer("lo", "").requireEnd(b, playlist("l", 39, 42), 41, 2)
+		},
+		"an unwatched stream whose encoder has returned since": func(f *fleet) {
+			returned(f)
+			f.peer("lo", "").requireEnd(c, withReturn(playlist("l", 15, 21), "l18"), 20, 2)
+		},
+		"the same beside a watched one with other numbers": func(f *fleet) {
+			high := returned(f)
+			high.request = f.peer("lo", "").request
+			high.requireEnd(c, withReturn(playlist("l", 45, 51), "l48"), 21, 2)
 		},
 		"an unwatched stream that moves alone": func(f *fleet) {
 			high := f.peer("hi", "")
