@@ -2,6 +2,7 @@ package hls_test
 
 import (
 	"context"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"strconv"
@@ -18,6 +19,7 @@ import (
 	"srsx/proxy/transport/http1"
 	"srsx/test/kit/httpporttest"
 	"srsx/test/kit/origintest"
+	"srsx/test/kit/waittest"
 )
 
 func TestRememberedHintOpensNothingElse(t *testing.T) {
@@ -91,4 +93,55 @@ func TestFirstPlaylistAfterAStartHasTheLinksOfTheNext(t *testing.T) {
 	if first != next || !strings.Contains(first, "s-0.ts?srsx=") {
 		t.Errorf("the first playlist is %q, and the next one %q", first, next)
 	}
+}
+
+// Any upstream can follow the links of another, so the edge's own must not name the one that has answered.
+func TestLinksOfAnEdgeStayIfItsPullMovesDuringARequest(t *testing.T) {
+	t.Parallel()
+
+	var isSlow atomic.Bool
+	asked := make(chan struct{})
+	moved := make(chan struct{})
+	upstream := origintest.Config{Script: httpporttest.Answer(func(w http.ResponseWriter, _ *http.Request) {
+		if isSlow.Swap(false) {
+			close(asked)
+			<-moved
+		}
+
+		_, _ = io.WriteString(w, "#EXTM3U\n#EXT-X-TARGETDURATION:600\n#EXTINF:600,\ns-0.ts?srsx=upstream\n")
+	})}
+
+	first := origintest.Start(t, upstream)
+	p := httpporttest.StartWith(t, httpporttest.Setup{Origins: []*origintest.Origin{first}, Change: func(c *httpstream.Config) {
+		httpporttest.Caching(c)
+		c.HoldTime = time.Hour
+		c.OriginTimeout = time.Hour
+	}})
+	want := p.Read(t, "/live/s.m3u8")
+	second := origintest.Start(t, upstream)
+	p.Register(t, second)
+	isSlow.Store(true)
+
+	go func() {
+		defer close(moved)
+
+		<-asked
+		err := p.Balancer.Move(t.Context(), lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "s"}, httpporttest.Static(second).ID)
+		if err != nil {
+			t.Error(err)
+			return
+		}
+
+		for len(p.Log.Lines("sessions moved")) == 0 && t.Context().Err() == nil {
+			time.Sleep(10 * time.Millisecond)
+		}
+	}()
+
+	waittest.Eventually(t, "the edge asks again", func() bool {
+		if got := p.Read(t, "/live/s.m3u8"); got != want {
+			t.Fatalf("the playlist was\n%s\nand is\n%s", want, got)
+		}
+
+		return !isSlow.Load()
+	})
 }

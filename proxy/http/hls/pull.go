@@ -132,10 +132,10 @@ func (r *resource) completePlaylist(p *fetch.Poll, previous, e *entry) {
 		e.preloadKey = r.cacheKey(string(e.show.ID)+e.input.Run, part, link.WithRun(part.RawQuery, e.sections[len(e.sections)-1].Run))
 	}
 
-	isLocated := false // a search has found it, away from the origin of the pull
+	isLocated := false
 	if p.Response != nil {
 		r.server.gate.SetTarget(p.Via, media.Target)
-		isLocated = p.Origin.ID != p.Via.Origin().ID && !link.HasHint(p.Query) && !r.server.streams.IsPublished(r.source)
+		isLocated = p.IsLocated && !r.server.streams.IsPublished(r.source)
 	}
 
 	shared := slices.Clone(e.sections)

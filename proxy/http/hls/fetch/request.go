@@ -47,6 +47,9 @@ type Request struct {
 	SessionKey Key    // zero: the origin's session is left to the viewer
 	EntryQuery string // opens one
 
+	// IsLocated is a result: a search has led to another origin than that of the session.
+	IsLocated bool
+
 	out       *http1.OriginRequest // the last that was sent
 	byteRange string               // of a download that is resumed
 }
@@ -183,6 +186,7 @@ func (r *Request) ask(ctx context.Context, h link.Hint) (*http1.Response, lb.Ori
 			return nil, origin, admit.ErrSegmentLost
 		}
 
+		r.IsLocated = hinted && h.Located && origin.ID != via.Origin().ID
 		out.Origin = origin.ID
 		response, err := f.Client.Do(ctx, via.Permit(), via.Session, origin.Endpoints.HTTP[0], out)
 		if err == nil && response.IsShutdownPage() {
