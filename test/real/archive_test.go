@@ -87,11 +87,21 @@ func (p *performance) recordings() (finished []string) {
 			all = append(all, files...)
 		}
 
+		all = slices.DeleteFunc(all, isEmptyRecording)
 		finished = slices.DeleteFunc(all, func(file string) bool { return strings.HasSuffix(file, ".tmp") })
 		return len(all)-len(finished) <= p.count(killOrigin, restartOrigin)
 	})
 
 	return finished
+}
+
+// isEmptyRecording reports whether a file has only the head of an MP4. SRS leaves that of an encoder that has sent no frame.
+func isEmptyRecording(file string) bool {
+	const headSize = 44 // bytes
+
+	info, err := os.Stat(file)
+
+	return err == nil && info.Size() <= headSize
 }
 
 func (p *performance) judgeRecordings() {

@@ -70,6 +70,8 @@ type choosers struct {
 	watched   []*url.URL // the playlists up to the rendition
 	rendition int
 	rows      int // of beside, at the last choice
+
+	mayStall bool // hls.js, as at SRS alone; see hasUncountedMarks
 }
 
 func (p *performance) newChoosers() *choosers {
@@ -132,6 +134,8 @@ func (c *choosers) chooseAfter(e event) {
 		c.open()
 	}
 
+	c.mayStall = c.mayStall || c.hasUncountedMarks()
+
 	c.rendition++
 	if c.page != nil {
 		c.do(fmt.Sprintf("choose(%d, %t)", c.rendition, c.languages))
@@ -140,11 +144,26 @@ func (c *choosers) chooseAfter(e event) {
 	c.checkNumbers()
 }
 
+// hasUncountedMarks reports whether the ladder's encoders have returned to an SRS whose playlists pass unchanged. SRS writes
+// no EXT-X-DISCONTINUITY-SEQUENCE, so the numbers go back when a mark leaves the window.
+func (c *choosers) hasUncountedMarks() bool {
+	hasReturned := slices.Contains(c.beside.rows, encoderRow) || slices.Contains(c.beside.rows, udpEncoderRow)
+	if !c.ladder || c.longWindow || !hasReturned {
+		return false
+	}
+
+	return !strings.Contains(c.playlistAt(c.watched[0].String()).text, "#EXT-X-DISCONTINUITY-SEQUENCE")
+}
+
 // awaitRendition waits until both players have played more than a segment of a rendition. limit is their longest pause.
 func (c *choosers) awaitRendition(n int, limit time.Duration) {
 	began := time.Now()
 	played := make(map[string]time.Duration)
 	screens := map[string]*screen{"hls.js": {movedAt: began}, "Shaka": {movedAt: began}}
+	if c.mayStall {
+		c.note("%s hls.js is not judged: it stalls at SRS alone too", clock())
+		delete(screens, "hls.js")
+	}
 
 	for ; len(screens) > 0; c.pass(250 * time.Millisecond) {
 		for name, s := range screens {
