@@ -7,6 +7,13 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"time"
+)
+
+// The links of a peer expire in steps, and change at each. promises.md lists that as a departure from RFC 8216.
+const (
+	linkStep = 6 * time.Hour
+	cacheLag = 5 * time.Second // for which an edge may still have a version from before a step
 )
 
 // Playlists checks that the versions of one viewer's media playlist follow each other as RFC 8216 allows in
@@ -19,6 +26,7 @@ type Playlists struct {
 }
 
 type listing struct {
+	loaded   time.Time
 	first    int
 	target   float64 // seconds
 	segments []listedSegment
@@ -85,6 +93,8 @@ func (p *Playlists) Add(text string) {
 	defer p.mu.Unlock()
 
 	now := parseListing(text)
+	now.loaded = time.Now()
+
 	if change := p.last.forbiddenChange(&now); change != "" {
 		p.changes = append(p.changes, change)
 	}
@@ -103,11 +113,17 @@ func (l *listing) forbiddenChange(now *listing) string {
 		return fmt.Sprintf("it shrank from %.1f s to %.1f s, below three target durations", l.seconds(), now.seconds())
 	}
 
+	hasNewLinks := now.loaded.Truncate(linkStep).After(l.loaded.Add(-cacheLag))
+
 	for number := now.first; number < l.end(); number++ {
 		was := l.segments[number-l.first]
 		is := now.segments[number-now.first]
 		if !now.isJoined {
 			is.discontinuity = was.discontinuity
+		}
+		if hasNewLinks {
+			is.uri, _, _ = strings.Cut(is.uri, "?")
+			was.uri, _, _ = strings.Cut(was.uri, "?")
 		}
 
 		if is != was {

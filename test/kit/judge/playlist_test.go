@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"srsx/test/kit/judge"
 )
@@ -36,4 +38,21 @@ func TestForbiddenChangesOfAPlaylist(t *testing.T) {
 			t.Errorf("%s: changes = %q; want %q", name, got, c.want)
 		}
 	}
+}
+
+func TestLinksMayChangeOnlyEverySixHours(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) { // it starts at midnight
+		var p judge.Playlists
+
+		time.Sleep(6*time.Hour - time.Second)
+		p.Add(mediaPlaylist(0, 0, "a?1"))
+		time.Sleep(10 * time.Second)
+		p.Add(mediaPlaylist(0, 0, "a?2"))
+		time.Sleep(2 * time.Second)
+		p.Add(mediaPlaylist(0, 0, "a?3"))
+
+		if changes := p.Changes(); len(changes) != 1 || !strings.Contains(changes[0], "a?3") {
+			t.Errorf("changes = %q; want only the last", changes)
+		}
+	})
 }
