@@ -145,3 +145,43 @@ func TestLinksOfAnEdgeStayIfItsPullMovesDuringARequest(t *testing.T) {
 		return !isSlow.Load()
 	})
 }
+
+// A single peer forgets its streams in a restart, until their encoders are back.
+func TestEdgeHoldsAPlaylistThatItsRestartedUpstreamLacks(t *testing.T) {
+	t.Parallel()
+
+	var hasForgotten atomic.Bool
+	var refusals atomic.Int64
+	upstream := origintest.Start(t, origintest.Config{Script: httpporttest.Answer(func(w http.ResponseWriter, _ *http.Request) {
+		if hasForgotten.Load() {
+			refusals.Add(1)
+			w.WriteHeader(http.StatusNotFound)
+
+			return
+		}
+
+		_, _ = io.WriteString(w, "#EXTM3U\n#EXT-X-TARGETDURATION:600\n#EXTINF:600,\ns-0.ts?srsx=upstream\n")
+	})})
+
+	p := httpporttest.StartWith(t, httpporttest.Setup{Origins: []*origintest.Origin{upstream}, Change: func(c *httpstream.Config) {
+		httpporttest.Caching(c)
+		c.HoldTime = time.Hour
+	}})
+	want := p.Read(t, "/live/s.m3u8")
+
+	hasForgotten.Store(true)
+	upstream.Kill()
+	p.Balancer.Suspect(httpporttest.Static(upstream).ID, io.EOF)
+	waittest.Eventually(t, "the upstream is down", func() bool { return p.Balancer.Origins()[0].State == lb.Down })
+
+	restart := time.AfterFunc(4*time.Second, func() { // the cached playlist has expired, and a request waits
+		upstream.Restart(t)
+		p.Register(t, upstream)
+	})
+	defer restart.Stop()
+
+	waittest.Eventually(t, "the edge asks again", func() bool {
+		p.RequireBody(t, "/live/s.m3u8", want)
+		return refusals.Load() > 0
+	})
+}

@@ -103,6 +103,8 @@ func (r *resource) runPoll(ctx context.Context, p *fetch.Poll) error {
 	status := p.Response.Status
 	if status == http.StatusOK {
 		pull.Served.Store(true)
+		pull.Interrupted.Store(false)
+
 		return nil
 	}
 

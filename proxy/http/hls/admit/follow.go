@@ -73,6 +73,7 @@ func (p onPrimary) Targets() proxy.Targets {
 
 func (p onPrimary) Recover(ctx context.Context, from lb.Origin, cause error) error {
 	p.open.Former.Store(&from)
+	p.open.Interrupted.Store(p.open.Key.IsPull)
 	err := p.Session.Recover(ctx, from, cause)
 	p.open.recovered.Store(true)
 	p.arrive()

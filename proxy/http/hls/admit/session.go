@@ -38,6 +38,10 @@ type Session struct {
 	follower  *follow.Follower
 	recovered atomic.Bool // the router has just chosen its origin
 
+	// Interrupted is for a pull: it has lost its upstream since its last playlist. That may have restarted, and then
+	// knows no stream until the encoder is back.
+	Interrupted atomic.Bool
+
 	Substituted atomic.Bool // it has had a substitute for a playlist
 
 	// Viewers only.

@@ -62,6 +62,10 @@ func (p *Poll) lastPlaylist(ctx context.Context, asked fingerprint.Full, status 
 		tracked.Listed = p.Viewer.ListedAt(tracked.Playlist, tracked.Show)
 	}
 
+	if status == http.StatusNotFound && p.Via != nil && p.Via.Interrupted.Load() {
+		status = http.StatusBadGateway
+	}
+
 	switch status {
 	case http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
 		return playlists.Missing(ctx, tracked, fingerprint.Full{})

@@ -206,6 +206,7 @@ func (r *Request) ask(ctx context.Context, h link.Hint) (*http1.Response, lb.Ori
 		case try == maxTries:
 			return nil, origin, http1.OriginFailure(err)
 		case !hinted:
+			via.Interrupted.Store(via.Key.IsPull)
 			err = via.Unreachable(ctx, origin, err)
 			if err != nil {
 				return nil, origin, err
