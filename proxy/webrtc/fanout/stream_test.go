@@ -67,6 +67,23 @@ func TestLatePacketsArePassedOn(t *testing.T) {
 	})
 }
 
+// Two packets under one number would be encrypted with the same nonce (RFC 7714).
+func TestGrownRingRefusesNumbersThatItHasForgotten(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStream()
+		v := watch(t, s)
+		(&source{to: s}).send(1, key)
+
+		(&source{to: s, sequence: minRing, stamp: frameTicks}).send(1, delta) // takes the first frame's place in the ring
+		sent := len(v.got)
+
+		(&source{to: s, frame: 7}).send(1, delta) // has the first frame's numbers
+		if len(v.got) != sent {
+			t.Errorf("%d packets were sent under used numbers; want none", len(v.got)-sent)
+		}
+	})
+}
+
 func TestNewSourceContinuesSequenceAndTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStream()

@@ -55,6 +55,9 @@ type track struct {
 	// Index and time at which the current pass through the ring began.
 	lap      uint64
 	lapStart time.Time
+	// oldest is the first index that the ring still had when it last grew. An earlier one may have been
+	// sent and forgotten. Storing it again could encrypt two packets with the same nonce.
+	oldest uint64
 
 	mu   sync.RWMutex // guards ring against readers other than the writer
 	ring []entry
@@ -85,6 +88,8 @@ func (t *track) fitRing(now time.Time) {
 		t.lapStart = now
 		return
 	}
+
+	t.oldest = max(t.oldest, t.next-t.size())
 
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -128,7 +133,7 @@ func (t *track) write(b []byte, now time.Time) (ready bool, late uint64) {
 	t.fitRing(now)
 	index := t.number(&head, now)
 	slot := &t.ring[index%t.size()]
-	if index+t.size() <= t.next || slot.index == index {
+	if index < t.oldest || index+t.size() <= t.next || slot.index == index {
 		return false, 0 // too old, or a duplicate
 	}
 	stored := head
