@@ -91,7 +91,9 @@ func FuzzDialogue(f *testing.F) {
 		f.Add(text)
 	}
 
-	s, _ := startPlainSite(f) // it has one client at a time, so a player gets no media
+	// A fast machine connects more often than a port allows by default.
+	// The site has one client at a time, so a player gets no media.
+	s := startSite(f, listen.Config{ConnRate: -1, ConnRatePerAddr: -1}, rtsptest.StartOrigin(f, 0).Addr)
 
 	f.Fuzz(func(t *testing.T, text string) {
 		before := panics.Count()
