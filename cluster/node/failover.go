@@ -178,10 +178,18 @@ func (f *failover) handleEndorse(ctx context.Context, from string, request []byt
 		return nil, malformed("endorsement request", from)
 	}
 	// The replicas of older releases ask too.
-	if !hasSuffrage(f.raft, from, raft.Voter) || !f.sawDeath(ctx, leader, term) {
+	if !hasSuffrage(f.raft, from, raft.Voter) || !f.sawDeath(ctx, leader, term) || f.isElecting(term) {
 		return yesOrNo(false), nil
 	}
 	return yesOrNo(f.endorsements.endorse(candidate, f.candidacy())), nil
+}
+
+// isElecting reports whether an election after term has just begun. A leader that hands over starts
+// one without endorsements, and its process may end before the other voters have heard of that.
+func (f *failover) isElecting(term uint64) bool {
+	since := f.leaders.leaderlessSince() // zero until the tracker has caught up with raft
+
+	return f.raft.CurrentTerm() > term && (since.IsZero() || time.Since(since) < f.endorsements.ttl)
 }
 
 // sawDeath reports whether the leader of term is dead and has no known successor.

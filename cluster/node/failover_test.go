@@ -9,6 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"srsx/cluster/clustertest"
 	"srsx/cluster/node"
 	"srsx/fsm"
@@ -57,6 +59,47 @@ func TestKilledLeaderIsReplacedWithoutATimeout(t *testing.T) {
 			t.Errorf("the next proposal took %v; want them not to wait for a timeout", took)
 		}
 	})
+}
+
+// slowVotes delays each request for a vote, as a slow disk does.
+type slowVotes struct{ node.Transport }
+
+const voteDelay = 100 * time.Millisecond
+
+func (s slowVotes) RequestVote(id raft.ServerID, addr raft.ServerAddress, req *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
+	time.Sleep(voteDelay)
+
+	return s.Transport.RequestVote(id, addr, req, resp)
+}
+
+func TestLeaderThatHandsOverAndExitsCausesOneElection(t *testing.T) {
+	t.Parallel()
+
+	for i := range 2 { // one of the followers is the better candidate
+		synctest.Test(t, func(t *testing.T) {
+			c := start(t, clustertest.Config{Voters: 3, Tune: func(_ *clustertest.Peer, config *node.Config) {
+				config.Multiplier = longMultiplier
+				config.Transport = slowVotes{config.Transport}
+			}})
+			propose(t, c.Leader(), putOrigin())
+			c.RequireSame()
+
+			leader := c.Leader()
+			successor := c.Followers()[i]
+			term := leader.Node.Status().Term
+
+			ctx, cancel := context.WithTimeout(t.Context(), voteDelay/2)
+			defer cancel()
+
+			_ = leader.Node.TransferLeadership(ctx, successor.ID) // it ends before the votes are in
+			leader.Kill()
+			time.Sleep(longTimeout / 2)
+
+			if s := successor.Node.Status(); !s.Established || s.Term != term+1 {
+				t.Errorf("the successor is %+v; want it to lead in term %d", s, term+1)
+			}
+		})
+	}
 }
 
 // proposeWithRetry retries while the outcome is unknown.
