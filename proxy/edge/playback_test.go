@@ -60,6 +60,7 @@ func TestPauseHoldsTheStreamBack(t *testing.T) {
 		for n := 30; n < 330; n += 30 { // 30 MB, of which the edge keeps the last 16
 			write(n, n+30, 100<<10)
 		}
+		w.press(s.T, 'p') // a loop reads commands before it looks at new frames, so give it one more turn
 		w.press(s.T, 'r')
 		if n, key, err := (plain{}).nextFrame(w); err != nil || !key || n < 165 {
 			s.Errorf("a long pause ends at frame %d, %v; want a recent key frame", n, err)
