@@ -197,11 +197,7 @@ func (c *Config) Sockets() (sockets []Socket) {
 }
 
 func (s Socket) overlaps(other Socket) bool {
-	a := s.Addr
-	b := other.Addr
-	samePort := s.Network == other.Network && a.Port() != 0 && a.Port() == b.Port()
-	sameAddress := a == b || a.Addr().IsUnspecified() || b.Addr().IsUnspecified()
-	return samePort && sameAddress
+	return s.Network == other.Network && hostnet.Overlap(s.Addr, other.Addr)
 }
 
 func (c *Config) checkSockets() error {

@@ -60,12 +60,7 @@ func preflight(ctx context.Context, c *config.Config) []doctor.Finding {
 	var findings []doctor.Finding
 	for _, socket := range c.Sockets() {
 		flag := strings.TrimPrefix(socket.Setting, "-")
-		addr := strings.TrimPrefix(socket.Addr.String(), "0.0.0.0")
-		if socket.Network == "udp" {
-			findings = append(findings, doctor.FreeUDP(ctx, flag, addr))
-		} else {
-			findings = append(findings, doctor.Free(ctx, flag, addr))
-		}
+		findings = append(findings, doctor.Free(ctx, flag, socket.Network, socket.Addr))
 	}
 
 	slices.SortStableFunc(findings, func(a, b doctor.Finding) int { return cmp.Compare(a.Check, b.Check) })

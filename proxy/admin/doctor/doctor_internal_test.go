@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"net/netip"
 	"os"
 	"strings"
 	"syscall"
@@ -9,7 +10,7 @@ import (
 
 func TestPrivilegedPortSuggestsTheCapability(t *testing.T) {
 	err := os.NewSyscallError("bind", syscall.EACCES)
-	if f := listenResult("port rtmp", "ss -ltnp", "rtmp", ":935", nil, err); f.Level != Bad || !strings.Contains(f.Do, "CAP_NET_BIND_SERVICE") {
+	if f := listenResult("rtmp", "tcp", netip.MustParseAddrPort("0.0.0.0:935"), err); f.Level != Bad || !strings.Contains(f.Do, "CAP_NET_BIND_SERVICE") {
 		t.Errorf("port 935: %+v; want the capability named", f)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"net/netip"
 	"strings"
 	"testing"
 	"time"
@@ -146,14 +147,14 @@ func TestLocalPortChecks(t *testing.T) {
 	if f := doctor.Listener(t.Context(), "rtmp", addr); f.Level != doctor.OK {
 		t.Errorf("open: %+v", f)
 	}
-	if f := doctor.Free(t.Context(), "rtmp", addr); f.Level != doctor.Bad || !strings.Contains(f.Do, "ss -ltnp") {
+	if f := doctor.Free(t.Context(), "rtmp", "tcp", netip.MustParseAddrPort(addr)); f.Level != doctor.Bad || !strings.Contains(f.Do, "ss -ltnp") {
 		t.Errorf("taken: %+v", f)
 	}
 	_ = ln.Close()
 	if f := doctor.Listener(t.Context(), "rtmp", addr); f.Level != doctor.Bad {
 		t.Errorf("closed: %+v", f)
 	}
-	if f := doctor.Free(t.Context(), "rtmp", addr); f.Level != doctor.OK {
+	if f := doctor.Free(t.Context(), "rtmp", "tcp", netip.MustParseAddrPort(addr)); f.Level != doctor.OK {
 		t.Errorf("free: %+v", f)
 	}
 	packets, err := net.ListenPacket("udp", "127.0.0.1:0")
@@ -161,11 +162,11 @@ func TestLocalPortChecks(t *testing.T) {
 		t.Fatal(err)
 	}
 	addr = packets.LocalAddr().String()
-	if f := doctor.FreeUDP(t.Context(), "srt", addr); f.Level != doctor.Bad || f.Check != "port srt/udp" || !strings.Contains(f.Do, "ss -lunp") {
+	if f := doctor.Free(t.Context(), "srt", "udp", netip.MustParseAddrPort(addr)); f.Level != doctor.Bad || f.Check != "port srt/udp" || !strings.Contains(f.Do, "ss -lunp") {
 		t.Errorf("taken by UDP: %+v", f)
 	}
 	_ = packets.Close()
-	if f := doctor.FreeUDP(t.Context(), "srt", addr); f.Level != doctor.OK {
+	if f := doctor.Free(t.Context(), "srt", "udp", netip.MustParseAddrPort(addr)); f.Level != doctor.OK {
 		t.Errorf("free by UDP: %+v", f)
 	}
 }

@@ -4,9 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"net"
+	"net/netip"
+	"strings"
 	"time"
 
 	"srsx/proxy/inet/fence"
@@ -45,28 +46,29 @@ func Bound(flag, addr string) Finding {
 	return Finding{Check: "port " + flag + "/udp", Level: OK, What: addr + " is open on this host"}
 }
 
-// Free checks that a peer could listen on a TCP address.
-func Free(ctx context.Context, flag, addr string) Finding {
-	ln, err := new(net.ListenConfig).Listen(ctx, "tcp", addr)
-	return listenResult("port "+flag, "ss -ltnp", flag, addr, ln, err)
+// Free checks that a peer could listen at addr. network is "tcp" or "udp".
+func Free(ctx context.Context, flag, network string, addr netip.AddrPort) Finding {
+	return listenResult(flag, network, addr, hostnet.CheckPort(ctx, network, addr))
 }
 
-// FreeUDP checks that a peer could listen on a UDP address.
-func FreeUDP(ctx context.Context, flag, addr string) Finding {
-	conn, err := new(net.ListenConfig).ListenPacket(ctx, "udp", addr)
-	return listenResult("port "+flag+"/udp", "ss -lunp", flag, addr, conn, err)
-}
-
-// listenResult turns the result of listening into a finding. ss is the command that lists sockets.
-func listenResult(check, ss, flag, addr string, opened io.Closer, err error) Finding {
-	_, port, _ := net.SplitHostPort(addr)
-	switch {
-	case err == nil:
-		_ = opened.Close()
-		return Finding{Check: check, Level: OK, What: addr + " is free"}
-	case errors.Is(err, fs.ErrPermission):
-		return Finding{Check: check, Level: Bad, What: err.Error(), Do: "give the unit CAP_NET_BIND_SERVICE (see docs/deploy), or give -" + flag + " a port above 1023"}
-	default:
-		return Finding{Check: check, Level: Bad, What: err.Error(), Do: fmt.Sprintf("%s 'sport = :%s' shows the process; stop it, or change -%s", ss, port, flag)}
+// listenResult turns the error that a listener would get into a finding.
+func listenResult(flag, network string, addr netip.AddrPort, err error) Finding {
+	check := "port " + flag
+	listSockets := "ss -ltnp"
+	if network == "udp" {
+		check += "/udp"
+		listSockets = "ss -lunp"
 	}
+
+	shown := strings.TrimPrefix(addr.String(), "0.0.0.0")
+	if err == nil {
+		return Finding{Check: check, Level: OK, What: shown + " is free"}
+	}
+
+	do := fmt.Sprintf("%s 'sport = :%d' shows the process; stop it, or change -%s", listSockets, addr.Port(), flag)
+	if errors.Is(err, fs.ErrPermission) {
+		do = "give the unit CAP_NET_BIND_SERVICE (see docs/deploy), or give -" + flag + " a port above 1023"
+	}
+
+	return Finding{Check: check, Level: Bad, What: fmt.Sprintf("listen %s %s: %v", network, shown, err), Do: do}
 }

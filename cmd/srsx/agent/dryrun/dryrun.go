@@ -8,8 +8,6 @@ import (
 	"io"
 	"io/fs"
 	"log/slog"
-	"net"
-	"net/netip"
 	"os"
 	"path/filepath"
 	"syscall"
@@ -22,6 +20,7 @@ import (
 	"srsx/cmd/srsx/config"
 	"srsx/cmd/srsx/otlp"
 	"srsx/proxy/http/hls"
+	"srsx/proxy/inet/hostnet"
 	"srsx/proxy/transport/certs"
 )
 
@@ -57,25 +56,15 @@ func Check(ctx context.Context, stderr io.Writer, c *config.Config, env config.E
 	return errors.Join(errs...)
 }
 
-// checkBindable asks the kernel about each listener's address. It uses the real port only if that
-// needs a privilege, so as not to take it from a peer that is starting.
+// checkBindable asks the kernel about each listener's address.
 func checkBindable(ctx context.Context, c *config.Config) error {
-	const firstUnprivileged = 1024
 	for _, s := range c.Sockets() {
-		addr := s.Addr
-		if addr.Port() >= firstUnprivileged {
-			addr = netip.AddrPortFrom(addr.Addr(), 0)
-		}
-
-		ln, err := new(net.ListenConfig).Listen(ctx, "tcp", addr.String())
-		switch {
-		case err == nil:
-			_ = ln.Close()
+		switch err := hostnet.MayBind(ctx, s.Addr); {
 		case errors.Is(err, syscall.EADDRNOTAVAIL):
-			return fmt.Errorf("%s: %s is not an address of this host; give one that is, or only the port", s.Setting, addr.Addr())
+			return fmt.Errorf("%s: %s is not an address of this host; give one that is, or only the port", s.Setting, s.Addr.Addr())
 		case errors.Is(err, fs.ErrPermission):
 			return fmt.Errorf("%s: port %d needs root or CAP_NET_BIND_SERVICE: %w", s.Setting, s.Addr.Port(), err)
-		case !errors.Is(err, syscall.EADDRINUSE):
+		case err != nil:
 			return fmt.Errorf("%s: %w", s.Setting, err)
 		}
 	}
