@@ -183,3 +183,10 @@ func TestHostChecks(t *testing.T) {
 		t.Errorf("too large: %+v", f)
 	}
 }
+
+func TestAddressOfAnotherHostIsNotBlamedOnAProcess(t *testing.T) {
+	f := doctor.Free(t.Context(), "rtmp", "tcp", netip.MustParseAddrPort("203.0.113.7:1935"))
+	if f.Level != doctor.Bad || !strings.Contains(f.Do, "an address of this host") {
+		t.Errorf("%+v; want advice on the address", f)
+	}
+}

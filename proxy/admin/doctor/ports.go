@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/netip"
 	"strings"
+	"syscall"
 	"time"
 
 	"srsx/proxy/inet/fence"
@@ -68,6 +69,9 @@ func listenResult(flag, network string, addr netip.AddrPort, err error) Finding 
 	do := fmt.Sprintf("%s 'sport = :%d' shows the process; stop it, or change -%s", listSockets, addr.Port(), flag)
 	if errors.Is(err, fs.ErrPermission) {
 		do = "give the unit CAP_NET_BIND_SERVICE (see docs/deploy), or give -" + flag + " a port above 1023"
+	}
+	if errors.Is(err, syscall.EADDRNOTAVAIL) {
+		do = "give -" + flag + " an address of this host, or only the port"
 	}
 
 	return Finding{Check: check, Level: Bad, What: fmt.Sprintf("listen %s %s: %v", network, shown, err), Do: do}

@@ -15,7 +15,7 @@ import (
 
 // CheckPort returns the error that a listener at addr would get. network is "tcp" or "udp".
 // It does not take the port, because that would end a peer that is starting. The exception is a
-// system without Linux's tables of sockets.
+// system without Linux's tables of sockets. Those tables do not show whether [::] takes IPv4 too, so it counts as if it did.
 func CheckPort(ctx context.Context, network string, addr netip.AddrPort) error {
 	if err := MayBind(ctx, addr); err != nil {
 		return err
@@ -30,7 +30,7 @@ func CheckPort(ctx context.Context, network string, addr netip.AddrPort) error {
 
 	table6, _ := os.ReadFile("/proc/net/" + network + "6") // a host may lack IPv6
 	for line := range strings.Lines(string(table) + string(table6)) {
-		if taken, ok := parseSocket(network, line); ok && Overlap(taken, addr) {
+		if taken, ok := parseSocket(network, line); ok && Overlap(taken, addr) && (taken.Addr().Is6() || addr.Addr().Is4()) {
 			return os.NewSyscallError("bind", syscall.EADDRINUSE)
 		}
 	}
@@ -68,7 +68,8 @@ func checkPrivilege(port uint16) error {
 	}
 	defer syscall.Close(fd) //nolint:errcheck // nothing was written
 
-	if err = syscall.SetsockoptInt(fd, syscall.SOL_SOCKET, syscall.SO_REUSEADDR, 1); err != nil {
+	err = syscall.SetsockoptInt(fd, syscall.SOL_SOCKET, syscall.SO_REUSEADDR, 1)
+	if err != nil {
 		return os.NewSyscallError("setsockopt", err)
 	}
 
