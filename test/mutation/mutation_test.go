@@ -82,7 +82,8 @@ func invariants() map[string]mutation {
 		},
 		"players wait while their publisher leaves it": {
 			"proxy/session/recovery/publisher.go", "s.since(seen.endedAt) < s.PlaceTimeout", "false",
-			during("ignores"), "a client was cut",
+			[]string{"srsx/proxy/session/recovery", "-run", "^TestPlayerWaitsForAPublisherThatLeavesLate$"},
+			"the player gives up",
 		},
 		"sessions outlive a quick restart with a new id": {
 			"proxy/session/routing/route.go", "o.IsDown && mayHaveNewID", "false && mayHaveNewID",

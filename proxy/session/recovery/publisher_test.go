@@ -63,6 +63,27 @@ func TestPlayerOutlastsTheEndOfAnEarlierGrace(t *testing.T) {
 	}
 }
 
+// An encoder that leaves an origin which has ignored it may do so long after the player's last media.
+func TestPlayerWaitsForAPublisherThatLeavesLate(t *testing.T) {
+	w := newWorld(recovery.Awaiting)
+	placedOnB(w)
+
+	leavesAt := w.Now.Add(w.Grace + w.PlaceTimeout)
+	for w.Now.Before(leavesAt.Add(w.PlaceTimeout / 2)) {
+		if !w.Now.Before(leavesAt) {
+			unpublished(w)
+		}
+		w.Observe()
+
+		action := w.machine.Next(&w.Snapshot, nil)[0]
+		if action.Kind != recovery.Wait {
+			t.Fatalf("the player gives up %v after its publisher has left", w.Now.Sub(leavesAt))
+		}
+
+		w.Now = action.Until
+	}
+}
+
 // awaitPublisher returns how long the player waits before it asks the peers, or ends.
 func (w *world) awaitPublisher() time.Duration {
 	began := w.Now
