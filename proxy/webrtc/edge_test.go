@@ -12,6 +12,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"srsx/lb"
 	"srsx/proxy"
@@ -20,6 +21,7 @@ import (
 	"srsx/proxy/session/sessions"
 	"srsx/proxy/transport/datagram"
 	"srsx/proxy/webrtc"
+	"srsx/test/kit/freezetest"
 	"srsx/test/kit/proxytest"
 	"srsx/test/kit/routertest"
 	"srsx/test/kit/rtctest"
@@ -95,6 +97,34 @@ func TestViewersShareOneSession(t *testing.T) {
 			}
 		})
 	}
+}
+
+// What comes after a freeze may be of a show that this peer has not heard of.
+func TestPullHoldsMediaBackAfterAFreeze(t *testing.T) {
+	origin := rtctest.Start(t, rtctest.Config{})
+	peer := serveEdge(t, origin)
+	rtctest.Publish(t, rtctest.Dial{URL: "http://" + origin.API() + whip})
+	atOrigin := rtctest.Play(t, rtctest.Dial{URL: "http://" + origin.API() + whep})
+	guest := rtctest.Play(t, rtctest.Dial{URL: peer.url + whep})
+	requireUnbroken(t, guest, 10)
+
+	countSince := func(player *rtctest.Client, since time.Time) int {
+		return len(slices.DeleteFunc(player.Received(), func(p rtctest.Received) bool { return p.Sent.Before(since) }))
+	}
+
+	freezetest.Review(t, func() {
+		thaw := time.Now()
+		for countSince(atOrigin, thaw) < 50 && time.Since(thaw) < waittest.Short {
+			time.Sleep(10 * time.Millisecond)
+		}
+
+		if n := countSince(guest, thaw); n > 0 {
+			t.Errorf("the guest got %d packets during the review", n)
+		}
+	})
+
+	reviewed := time.Now()
+	waittest.Eventually(t, "the guest gets media again", func() bool { return countSince(guest, reviewed) > 0 })
 }
 
 // requireUnbroken waits for n packets and requires them in order, without gaps.

@@ -23,6 +23,7 @@ import (
 	"srsx/proxy/media/describe"
 	"srsx/proxy/origin/kind"
 	"srsx/proxy/panics"
+	"srsx/proxy/transport/freeze"
 	"srsx/proxy/transport/hop"
 	"srsx/proxy/webrtc/fanout"
 	"srsx/proxy/webrtc/sdp"
@@ -186,6 +187,9 @@ func (s *source) readMedia(track *pion.TrackRemote, observer *pullObserver) {
 		if err != nil {
 			return
 		}
+
+		freeze.Await()
+
 		observer.note(b[:n])
 		s.tracks.note(media)
 		s.Write(media, track.RID(), b[:n])

@@ -14,6 +14,7 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/session/sessions"
 	"srsx/proxy/session/show"
+	"srsx/proxy/transport/freeze"
 )
 
 // In a partition, the next show may begin on the other side, at an origin that both sides reach. So a peer that is out
@@ -70,6 +71,8 @@ func (r *Router) fenceJob() jobs.Job {
 }
 
 func (k *fenceKeeper) review(ctx context.Context) {
+	freeze.Await() // the review after a freeze gives this peer the time to find the leader again
+
 	r := k.router
 	next := &showFence{}
 

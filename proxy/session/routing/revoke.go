@@ -12,16 +12,16 @@ import (
 // revokeJob ends the sessions whose grants no longer hold. It also looks regularly, because another
 // peer's tokens change unseen.
 func (r *Router) revokeJob() jobs.Job {
-	endRevoked := func(context.Context) {
-		for _, e := range r.All() {
-			r.endIfRevoked(e) //nolint:contextcheck // it waits a second at most
-		}
-	}
-
 	return jobs.Job{
 		Name: "sessions.revoke", AtStart: true, Watch: r.config.Access.Keys().Changed, Pause: revokeInterval,
 		Next: func() time.Duration { return access.TokenInterval },
-		Do:   jobs.Func(endRevoked),
+		Do:   jobs.Func(r.endRevoked),
+	}
+}
+
+func (r *Router) endRevoked(context.Context) {
+	for _, e := range r.All() {
+		r.endIfRevoked(e) //nolint:contextcheck // it waits a second at most
 	}
 }
 

@@ -2,14 +2,18 @@ package routing_test
 
 import (
 	"context"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"srsx/lb"
+	"srsx/lb/local"
 	"srsx/proxy"
 	"srsx/proxy/session/access"
 	"srsx/proxy/session/routing"
+	"srsx/proxy/session/streamkey"
+	"srsx/test/kit/freezetest"
 )
 
 func TestReviewAfterAFreezeWaitsForTheGuestsOfAPastShow(t *testing.T) {
@@ -45,4 +49,53 @@ func TestReviewAfterAFreezeWaitsForTheGuestsOfAPastShow(t *testing.T) {
 			}
 		})
 	}
+}
+
+// After a freeze, a member may first have to find the leader again.
+func TestGuestStaysIfTheLogReturnsDuringTheReview(t *testing.T) {
+	p := newCutOffPeer(t, routing.Config{})
+	ctx, stop := context.WithCancel(t.Context())
+	var running sync.WaitGroup
+	defer running.Wait()
+	defer stop()
+	running.Go(func() { _ = p.router.Run(ctx) })
+
+	guest, err := p.open(t, false)
+	requireErr(t, "the guest", err, nil)
+	defer guest.End(nil)
+
+	freezetest.Review(t, func() {
+		time.Sleep(time.Second) // for a look that has begun
+		p.publisher.Store(nil)
+		p.hasLostLog.Store(true)
+
+		time.Sleep(3 * time.Second) // longer than a peer may be out of contact
+		p.hasLostLog.Store(false)
+	})
+
+	requireErr(t, "the guest", context.Cause(guest.Context()), nil)
+}
+
+func TestReviewAfterAFreezeEndsTheGuestsOfARevokedKey(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newCutOffPeer(t, routing.Config{})
+		store := local.New(local.Config{Peer: "p"})
+		t.Cleanup(func() { _ = store.Close() })
+
+		issuer := streamkey.NewIssuer(store.Store())
+		key, secret, _, err := issuer.Create(t.Context(), streamkey.Key{Stream: stream})
+		requireErr(t, "the key", err, nil)
+
+		// The router's jobs do not run. They would end the guest later.
+		router := routing.New(p, routing.Config{Group: p.group, Shows: p.shows, Access: access.New(access.Config{}, access.Peers{StreamKeys: issuer.Keys})})
+		guest, err := router.Open(t.Context(), proxy.Request{Stream: stream, Protocol: lb.RTMP, Kind: "rtmp", Query: "key=" + secret})
+		requireErr(t, "the guest", err, nil)
+		defer guest.End(nil)
+
+		_, err = issuer.Revoke(t.Context(), key.ID)
+		requireErr(t, "the revocation", err, nil)
+		router.ReviewAfterFreeze(t.Context())
+
+		requireErr(t, "the guest", context.Cause(guest.Context()), proxy.ErrRevoked)
+	})
 }

@@ -30,6 +30,9 @@ func Watch(ctx context.Context, review func()) { process.watch(ctx, review) }
 // the end of a session needs.
 func Await() { process.await() }
 
+// Report counts a freeze that the clock has not shown. Only tests know of one.
+func Report() { process.freezes.Add(1) }
+
 type detector struct {
 	now func() time.Time
 
