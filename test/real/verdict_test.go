@@ -304,7 +304,7 @@ func (p *performance) experience(v *viewer, tracks []track) experience {
 	for i, r := range reports {
 		e[changes] += float64(len(v.connections[i].recording.Playlists.Changes()))
 		e[unserved] += float64(len(v.connections[i].recording.Playlists.Missing()))
-		if p.show.encoder == rtmp { // no origin turns SCTE-35 into cue points of FLV
+		if p.show.encoder == rtmp && !p.is(realorigin.MediaMTX) { // it drops cue points, and no origin makes them from SCTE-35
 			e[lostCues] += float64(r.LostData)
 		}
 		e[lostKLV] += float64(r.LostKLV)
