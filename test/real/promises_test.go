@@ -138,6 +138,8 @@ func (p promises) to(v *viewer, s *show) (sum limits) {
 
 	if v.protocol == hls {
 		sum.loss += s.unwatchedTime()
+	} else if s.unwatchedTime() > 0 { // the media of the whole pause has waited at the origin that fails
+		sum.loss = max(sum.loss, 2*s.downtime(viewersLine, edgesLine)+gop)
 	}
 
 	sum.pause += 2 * s.downtime(s.legs()...) // TCP doubles the time between its attempts
