@@ -37,6 +37,7 @@ type sight struct {
 	Width int     `json:"width"`
 	Hertz int     `json:"hertz"` // 0: silence
 	Time  float64 `json:"time"`  // seconds
+	Apart float64 `json:"apart"` // seconds between sound and picture; only Shaka Player tells
 	Error string  `json:"error"`
 }
 

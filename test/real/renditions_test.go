@@ -173,7 +173,7 @@ func (c *choosers) awaitRendition(n int, limit time.Duration) {
 			}
 			s.see(now)
 
-			hasFailed := err != nil || now.Error != ""
+			hasFailed := err != nil || now.Error != "" || now.Apart > c.mostApart().Seconds()
 			if hasFailed || s.still > limit || time.Since(began) > browserPatience {
 				c.fail("%s does not play rendition %d: still for %.2f s, at %+v (%v)", name, n, s.still.Seconds(), now, err)
 				c.keepLog()
@@ -184,6 +184,12 @@ func (c *choosers) awaitRendition(n int, limit time.Duration) {
 			}
 		}
 	}
+}
+
+// mostApart is a condition of docs/reference/promises.md: an origin may fail when only one of two playlists has listed
+// its last segment. The rest allows for the tracks' unequal segments.
+func (c *choosers) mostApart() time.Duration {
+	return time.Duration(c.segmentsInTransit())*c.gop() + c.gop()/4
 }
 
 func (c *choosers) keepLog() {
