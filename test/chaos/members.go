@@ -40,7 +40,8 @@ func TransferLeadership() Nemesis {
 	}}
 }
 
-// Replace removes the leader, then a follower, and starts a new peer for each.
+// Replace removes the leader, then a follower, and starts a new peer for each. Replicas must take both votes.
+// A new leader watches them for 2 s first, and no further fault is survived until then.
 func Replace() Nemesis {
 	return Nemesis{Name: "leave and join", Inject: func(tb testing.TB, f *Fleet) func() {
 		tb.Helper()
@@ -51,6 +52,9 @@ func Replace() Nemesis {
 			f.awaitExit(tb, i)
 			f.startFresh(tb, i)
 		}
+
+		f.expect(waitTimeout, "three vote again", func() bool { return len(f.voters(tb)) == 3 })
+
 		return func() {}
 	}}
 }
