@@ -21,7 +21,6 @@ func (h *Host) Delay(tb testing.TB, by time.Duration) (end func()) {
 	near := h.port + "near"
 	configure(tb, lan, "ip", "link", "add", far, "up", "master", "lan", "type", "veth", "peer", "name", near)
 	configure(tb, lan, "ip", "link", "set", near, "up")
-	configure(tb, lan, "ip", "link", "set", h.port, "nomaster")
 	var ends [2]*os.File
 	for i, device := range []string{h.port, near} {
 		file, err := tap(lan, device)
@@ -40,10 +39,14 @@ func (h *Host) Delay(tb testing.TB, by time.Duration) (end func()) {
 		passing.Wait()
 	})
 	tb.Cleanup(stop)
+
+	// Each path is up before the other goes. The steps wait for the kernel, and a gap would be a partition.
+	configure(tb, lan, "ip", "link", "set", h.port, "nomaster")
+
 	return func() {
-		stop()
 		configure(tb, lan, "ip", "link", "set", h.port, "master", "lan")
 		configure(tb, lan, "ip", "link", "delete", far)
+		stop()
 	}
 }
 
