@@ -1,5 +1,6 @@
 // One connection of a video element to a URL, for each protocol.
 import { cannotDecode, soundOnly } from './codecs.js';
+import { skipHoles } from './holes.js';
 import { connect, watchPath } from './rtc.js';
 
 export const ended = 'The stream has ended.';
@@ -16,7 +17,14 @@ function playFLV(video, url, { failed, undecodable }) {
   player.on(mpegts.Events.LOADING_COMPLETE, () => failed(ended));
   player.attachMediaElement(video);
   player.load();
-  return { stop: () => player.destroy() };
+
+  const stopSkipping = skipHoles(video);
+  return {
+    stop() {
+      stopSkipping();
+      player.destroy();
+    },
+  };
 }
 
 // playNatively leaves HLS to a browser without Media Source Extensions. That gives the same error for a
