@@ -89,9 +89,7 @@ func (l *lead) withMarks(n numbering, r *Request, fresh *view) (_ numbering, isN
 		return n, false
 	}
 
-	if isAligned := max(last-l.Start, l.Start-last) <= maxDrift; isAligned {
-		last = l.Start
-	}
+	last = l.placeMark(last)
 
 	first := max(last-missing+1, n.Next, n.Start+1)
 	if n.Next == 0 { // so it may count from any number
@@ -109,4 +107,23 @@ func (l *lead) withMarks(n numbering, r *Request, fresh *view) (_ numbering, isN
 	}
 
 	return n, true
+}
+
+// placeMark returns our number of the segment that gets the lead's last mark. byTime is that of the lead's time, or one less.
+//
+// After planned moves, equal numbers have equal media. After a failure, the lead lacks segments that a stream at another
+// origin has. If hls.js then finds both marks at one number, it joins the wrong pictures at a change of renditions,
+// and freezes or plays the sound late.
+func (l *lead) placeMark(byTime int) int {
+	hasLostMedia := slices.ContainsFunc(l.Former, func(f formerRun) bool { return !f.IsPlanned })
+	drift := max(byTime-l.Start, l.Start-byTime)
+
+	switch {
+	case hasLostMedia && drift == 0:
+		return byTime + 1
+	case !hasLostMedia && drift <= maxDrift:
+		return l.Start
+	default:
+		return byTime
+	}
 }

@@ -219,6 +219,30 @@ func TestRenditionsStayInStep(t *testing.T) {
 	})
 }
 
+// The stream hi changes origins after the segment 9, and lo stays. Three segments later, a viewer opens lo.
+func TestMarkOfARenditionThatStaysAllowsForLostMedia(t *testing.T) {
+	opens := func(isPlanned bool, next int, want string) func(*fleet) {
+		return func(f *fleet) {
+			high := f.peer("hi", "")
+			high.get(a, playlist("a", 7, 10))
+			if isPlanned {
+				high.Leave(high.request, a).End()
+			}
+
+			high.requireEnd(b, playlist("b", 0, 1), 10, 1)
+			time.Sleep(5 * time.Second)
+
+			f.peer("lo", "").requireStart(fingerprint.Full{'c'}, playlist("l", 8, next), want)
+		}
+	}
+
+	runWithFleet(t, map[string]func(*fleet){
+		"a planned move loses nothing":           opens(true, 15, "8 l8 l9 | l10"),
+		"a failure loses two segments":           opens(false, 16, "8 l8 l9 l10 l11 | l12"),
+		"a failure whose loss is not listed yet": opens(false, 14, "8 l8 l9 l10 | l11"),
+	})
+}
+
 func TestNumbersOutliveThePeerOfAllViewers(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		rapid.SyncTest(t, func(t *rapid.T) {
