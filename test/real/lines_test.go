@@ -128,8 +128,10 @@ func drawOnLines(seed uint64, origin realorigin.Program, others []realorigin.Pro
 	s.browser = wantsBrowser && s.mbit <= 6 && s.fitsBrowser()
 
 	// A far SRS cannot send an RTMP player more, and what waits in its queue is lost in a crash.
-	isFarSRS := s.is(realorigin.SRS) && s.lines[originsLine].roundTrip >= 100*time.Millisecond
-	if isFarSRS && slices.Contains(s.only, rtmp) && s.has(killOrigin, hangOrigin, restartOrigin) {
+	// If SRS is only the second kind of origin, no viewer of the origin alone shows that limit.
+	isFar := s.lines[originsLine].roundTrip >= 100*time.Millisecond
+	losesQueue := s.is(realorigin.SRS) && s.has(killOrigin, hangOrigin, restartOrigin)
+	if isFar && slices.Contains(s.only, rtmp) && (losesQueue || s.otherOrigin.Kind == realorigin.SRS) {
 		s.mbit = min(s.mbit, 6)
 	}
 
