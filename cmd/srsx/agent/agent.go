@@ -277,6 +277,7 @@ func (a *agent) openRouter(tracer trace.Tracer) {
 
 	if a.predecessor != nil {
 		a.predecessor.Mirror(a.router, a.inherited.Sessions)
+		a.router.InheritGraces(a.inherited.Graces)
 	}
 }
 

@@ -92,6 +92,7 @@ func (a *agent) handOver(ctx context.Context, next *handover.Successor) error {
 	}
 
 	state := handover.State{Epoch: a.backend.Epoch, Snapshot: snapshot.Bytes(), Sessions: a.router.Running(), Visits: a.guard.Save()}
+	state.Graces = a.router.Graces()
 	state.Cuts = a.router.SaveCuts()
 	state.Channels = a.channels.Running()
 	if a.http != nil {

@@ -33,6 +33,7 @@ type State struct {
 	Epoch     uint64            `json:"epoch,omitempty"` // under which the peer holds its placements
 	Snapshot  []byte            `json:"state,omitempty"` // of the balancer, for -lb memory
 	Sessions  []routing.Running `json:"sessions,omitempty"`
+	Graces    []routing.Grace   `json:"graces,omitempty"`    // of the publishers that were lost just before
 	Playlists []byte            `json:"playlists,omitempty"` // HLS sequence numbers and last playlists
 	Segments  []byte            `json:"segments,omitempty"`  // HLS segments from around a move
 	Visits    []byte            `json:"visits,omitempty"`    // clients that may reconnect with an expired address

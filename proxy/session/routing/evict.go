@@ -74,7 +74,7 @@ func (r *Router) replaceEarlier(ctx context.Context, s *session) error {
 		return errShowIsTaken
 	}
 
-	r.endGrace(s.Request.Stream, func(g *grace) bool { return s.proof().Match(g.credentials) })
+	r.endGrace(s.Request.Stream, func(g *Grace) bool { return s.proof().Match(g.Credentials) })
 
 	return nil
 }

@@ -20,12 +20,14 @@ type graces struct {
 	lookups singleflight.Group // of publishers at other peers, by stream
 
 	mu       sync.Mutex
-	byStream map[lb.Stream]*grace // guarded by mu
+	byStream map[lb.Stream]*Grace // guarded by mu
 }
 
-type grace struct {
-	lease       lb.Lease
-	credentials sessions.Credentials // of the lost publisher
+// Grace is the wait for a lost publisher, as the hot restart protocol encodes it. Do not rename its fields.
+type Grace struct {
+	Lease       lb.Lease
+	Credentials sessions.Credentials `json:",omitempty"` // of the lost publisher
+	Until       time.Time
 }
 
 func (s *session) deservesGrace(err error) (deserves bool) {
@@ -52,23 +54,54 @@ func (c *connector) startGrace(lease lb.Lease, credentials sessions.Credentials)
 	if duration <= 0 || !placed || !recovery.Covers(&p, &lease) {
 		return
 	}
+
 	lease.Placement = p
-	balancer.Inherit(lease)
-	started := &grace{lease, credentials}
+	c.holdGrace(&Grace{Lease: lease, Credentials: credentials, Until: time.Now().Add(duration)})
+}
+
+// holdGrace replaces the stream's earlier grace.
+func (c *connector) holdGrace(started *Grace) {
+	stream := started.Lease.Placement.Stream
+	c.Balancer().Inherit(started.Lease)
+
 	c.graces.mu.Lock()
 	earlier := c.graces.byStream[stream]
 	c.graces.byStream[stream] = started
 	c.graces.mu.Unlock()
+
 	if earlier != nil {
-		c.Balancer().Release(earlier.lease)
+		c.Balancer().Release(earlier.Lease)
 	}
-	time.AfterFunc(duration, func() {
-		c.endGrace(stream, func(g *grace) bool { return g == started })
+
+	time.AfterFunc(time.Until(started.Until), func() {
+		c.endGrace(stream, func(g *Grace) bool { return g == started })
 	})
 }
 
+// Graces returns those that are running, for the process that takes over from this one.
+func (r *Router) Graces() (running []Grace) {
+	r.graces.mu.Lock()
+	defer r.graces.mu.Unlock()
+
+	for _, g := range r.graces.byStream {
+		running = append(running, *g)
+	}
+
+	return running
+}
+
+// InheritGraces holds the streams of [Router.Graces] for the rest of their time. Like a mirror, it needs no
+// placement, because a member may not have read the log yet.
+func (r *Router) InheritGraces(running []Grace) {
+	for _, g := range running {
+		if time.Now().Before(g.Until) {
+			r.holdGrace(&g)
+		}
+	}
+}
+
 // endGrace releases the lease that is held for a stream, if its grace is accepted.
-func (c *connector) endGrace(stream lb.Stream, accept func(*grace) bool) {
+func (c *connector) endGrace(stream lb.Stream, accept func(*Grace) bool) {
 	c.graces.mu.Lock()
 	current := c.graces.byStream[stream]
 	ends := current != nil && accept(current)
@@ -77,7 +110,7 @@ func (c *connector) endGrace(stream lb.Stream, accept func(*grace) bool) {
 	}
 	c.graces.mu.Unlock()
 	if ends {
-		c.Balancer().Release(current.lease)
+		c.Balancer().Release(current.Lease)
 	}
 }
 

@@ -238,7 +238,7 @@ func (r *Router) answerEndShow(ctx context.Context, stream lb.Stream) (hadEncode
 		r.End(e.ID, proxy.ErrShowEnded)
 	}
 
-	r.endGrace(stream, func(*grace) bool { return true })
+	r.endGrace(stream, func(*Grace) bool { return true })
 
 	for _, e := range encoders {
 		err := r.AwaitEnd(ctx, e.ID)

@@ -192,3 +192,22 @@ func TestMirrorOfAPublisherThatAShutdownEndsGetsTheGrace(t *testing.T) {
 		}
 	})
 }
+
+func TestInheritedGraceEndsAtItsTime(t *testing.T) {
+	withFleet(t, 1, func(t *testing.T, f *fleet) {
+		t.Helper()
+		publisher := f.publisher()
+		f.router.End(f.router.Sessions()[0].ID, proxy.ErrShutdown)
+		publisher.End(nil)
+
+		time.Sleep(grace / 2)
+		f.router.InheritGraces(f.router.Graces())
+
+		for _, want := range []bool{true, false} {
+			time.Sleep(grace / 3)
+			if p, _, _ := f.balancer.Lookup(stream); p.Publishing != want {
+				t.Errorf("the stream is published: %t; want %t", p.Publishing, want)
+			}
+		}
+	})
+}

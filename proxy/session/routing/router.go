@@ -47,7 +47,7 @@ func New(balancer lb.Balancer, config Config) *Router {
 			metrics:  newMetrics(config.Metrics),
 			warnings: rate.Sometimes{Interval: 10 * time.Second},
 			moves:    moveLog{pending: make(map[moveKey]moveCount)},
-			graces:   graces{byStream: make(map[lb.Stream]*grace)},
+			graces:   graces{byStream: make(map[lb.Stream]*Grace)},
 		},
 	}
 	r.SetBalancer(balancer)
