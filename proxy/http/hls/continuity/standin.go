@@ -85,6 +85,16 @@ func (t *Tracker) isRecent(v *view) bool {
 	return time.Since(v.seen) <= max(t.config.Hold, v.targets(3))
 }
 
+// HasLast reports whether a request's audience has a last playlist that could stand in, also if this viewer may not get it.
+func (t *Tracker) HasLast(r Request) bool {
+	p := t.lock(&r)
+	defer p.mu.Unlock()
+
+	v := p.viewOf(r)
+
+	return v != nil && p.isOf(r) && t.holds(v)
+}
+
 // Expects reports whether an origin is about to continue a playlist of which this peer has no version.
 func (t *Tracker) Expects(r Request, origin fingerprint.Full) bool {
 	p := t.lock(&r)

@@ -76,16 +76,24 @@ func (r *reader) checkEarlier(ctx context.Context, check *continuity.Check) {
 	check.Report(response.Status < http.StatusBadRequest && !isLiveStream, response.Status == http.StatusNotFound || hasDropped)
 }
 
-// isEarly reports whether a poll that began at some time should wait for the next origin's first segment. No last
+// isEarly reports whether a poll that began at some time should wait for an origin's first segment. No last
 // playlist bridges that time if the peer that had it is gone, and players give up after a 404.
 func (p *Poll) isEarly(began time.Time) bool {
-	isMissing := p.Response.Status == http.StatusNotFound || p.Response.Status == http.StatusBadRequest
-	if p.Sections != nil || !isMissing || isAtOtherAddress(p.Response) || time.Since(began) > minFirstSegmentWait {
+	status := p.Response.Status
+	isMissing := status == http.StatusNotFound || status == http.StatusBadRequest
+	hasFailed := isMissing || status == http.StatusInternalServerError
+	if p.Sections != nil || !hasFailed || isAtOtherAddress(p.Response) || time.Since(began) > minFirstSegmentWait {
 		return false
 	}
 
 	tracked := p.Tracked
 	tracked.Published = p.Fetcher.Streams.IsPublished(tracked.Stream)
 
-	return p.Fetcher.Playlists.Expects(tracked, route.FingerprintOf(p.Origin))
+	// The encoder reconnects. The last playlist is not for a viewer that has come from another process or peer.
+	isDropped := p.Fetcher.Streams.ProfileOf(p.Origin).DropsPlaylists && p.Fetcher.Playlists.HasLast(tracked)
+	if isDropped && tracked.Published {
+		return true
+	}
+
+	return isMissing && p.Fetcher.Playlists.Expects(tracked, route.FingerprintOf(p.Origin))
 }

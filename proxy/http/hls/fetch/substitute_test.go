@@ -27,11 +27,12 @@ type product struct {
 	name      string
 	sessions  atomic.Int32
 	downloads atomic.Int32
+	failures  chan int // the statuses of the next responses
 }
 
 func startProduct(t *testing.T, name string) *product {
 	t.Helper()
-	p := &product{name: name}
+	p := &product{name: name, failures: make(chan int, 2)}
 	p.Origin = origintest.Start(t, origintest.Config{Script: httpporttest.Answer(p.ServeHTTP)})
 	return p
 }
@@ -49,6 +50,13 @@ func (p *product) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	isEntry := p.isMediaMTX() && r.URL.Path == "/live/cam/index.m3u8"
 	if p.isMediaMTX() {
 		w.Header().Set("Cache-Control", "private")
+	}
+
+	select {
+	case status := <-p.failures:
+		w.WriteHeader(status)
+		return
+	default:
 	}
 
 	switch {
@@ -83,7 +91,7 @@ func (all products) Of(o lb.Origin) kind.Profile {
 	profile := kind.Profile{Known: true}
 	for _, p := range all {
 		if httpporttest.Static(p.Origin).ID == o.ID && p.isMediaMTX() {
-			profile.Dialect = kind.Dialect{Playlists: kind.InFolder, FragmentedHLS: p.name == "fmp4"}
+			profile.Dialect = kind.Dialect{Playlists: kind.InFolder, FragmentedHLS: p.name == "fmp4", DropsPlaylists: true}
 		}
 	}
 	return profile
