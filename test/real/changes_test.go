@@ -55,6 +55,10 @@ func hardChanges() map[string]map[string]show {
 			"long-gop":        simple("long-gop", rtmp, killed),
 			"srt-crash":       simple("plain", srt, killed),
 			"encoder-returns": simple("plain", rtmp, event{action: encoderReturns}),
+			"hot-restart": {
+				deployment: onePeer, edge: true, clip: "plain", encoder: rtmp,
+				events: []event{{action: encoderReturns}, {after: 300 * time.Millisecond, action: hotRestart, peer: encodersPeer}},
+			},
 		},
 	}
 }

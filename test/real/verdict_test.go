@@ -209,8 +209,12 @@ func (s *show) renumbersRepeatedPackets() bool {
 }
 
 // losesKeptSegments is a condition of docs/reference/promises.md: an origin's segments are lost if the peer
-// that has kept them ends too.
+// that has kept them ends too. A hot restart passes on none of a living origin, and MediaMTX drops its own with the encoder.
 func (s *show) losesKeptSegments() bool {
+	if s.is(realorigin.MediaMTX) && s.has(hotRestart) && s.has(encoderReturns) {
+		return true
+	}
+
 	return s.has(killPeer, stopPeer) && s.has(killOrigin, hangOrigin, restartOrigin, drain, move)
 }
 
