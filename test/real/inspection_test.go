@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"srsx/test/kit/peertest"
+	"srsx/test/kit/realorigin"
 )
 
 var isBusy = flag.Bool("busy", false, "the machine has other work, so any leg of a show may be slow")
@@ -102,10 +103,24 @@ func (s *show) hasCauseFor(i inspection) bool {
 	case blamed == "origin":
 		return atOrigin
 	case blamed == "viewers":
-		return s.isFaulty(viewersLine) || (!i.atEdge && s.isFaulty(edgesLine))
+		return s.isFaulty(viewersLine) || (!i.atEdge && s.isFaulty(edgesLine)) || s.mayRepeatNumbers(i)
 	default:
 		return true
 	}
+}
+
+// mayRepeatNumbers is a limit of docs/reference/health.md. SRS numbers the packets of each publisher from 0, and hides
+// that from a WebRTC viewer only if the jump back is over 128 (SrsRtcSeqJitter). Only an earlier event makes a
+// publication that short.
+func (s *show) mayRepeatNumbers(i inspection) bool {
+	var worst []struct {
+		Protocol string `json:"protocol"`
+	}
+
+	err := json.Unmarshal(i.Worst, &worst)
+	blamesWebRTC := err == nil && len(worst) > 0 && worst[0].Protocol == "whep"
+
+	return blamesWebRTC && !i.atEdge && s.is(realorigin.SRS) && s.has(encoderReturns) && len(s.events) > 1
 }
 
 // isFaulty is false for a line that is only long, unless TCP takes seconds to reach the bit rate on it.
