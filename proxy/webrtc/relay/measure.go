@@ -22,7 +22,7 @@ func (f *flow) startMeasuring(session proxy.Session) {
 		return
 	}
 	if !f.ticket.Publish {
-		session.Meter().MeasureViewer(&f.player)
+		session.Meter().MeasureViewer(f)
 		return
 	}
 	o := &publisherObserver{clock: &f.relay.clock, meter: session.Meter()}
@@ -42,8 +42,7 @@ func (f *flow) observeOrigin(b []byte) {
 	}
 }
 
-// playerObserver is the [meter.ViewerProbe] of a relayed player. It counts the packets that the origin sends
-// again, which the player must have asked for.
+// playerObserver counts the packets that the origin sends again, which a relayed player must have asked for.
 type playerObserver struct {
 	packets, resent atomic.Uint32
 	// sources holds, for sound and picture, the SSRC, the bit inUse and the highest sequence number. Only the
@@ -70,9 +69,12 @@ func (o *playerObserver) note(b []byte) {
 	o.resent.Add(1) // an old number, or a further source, as for RTX (RFC 4588)
 }
 
-// ViewerLink implements [meter.ViewerProbe].
-func (o *playerObserver) ViewerLink() (meter.Link, time.Duration) {
-	return meter.Link{Datagrams: true, Packets: o.packets.Load(), Lost: o.resent.Load()}, 0
+// ViewerLink implements [meter.ViewerProbe]. A silent player expects no media: the origin may give it up long before
+// this peer does (RFC 7675 section 5.1).
+func (f *flow) ViewerLink() (meter.Link, time.Duration) {
+	isSilent := f.relay.clock.Load()-f.lastSeen.Load() > int64(checkSilence)
+
+	return meter.Link{Datagrams: true, Packets: f.player.packets.Load(), Lost: f.player.resent.Load(), Resting: isSilent}, 0
 }
 
 // publisherObserver is the [meter.PublisherProbe] of a publisher. Its methods do nothing on nil.

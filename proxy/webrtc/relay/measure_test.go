@@ -16,15 +16,27 @@ func rtpOf(ssrc uint32, sequence uint16) []byte {
 }
 
 func TestPacketsSentAgainAreAPlayersLoss(t *testing.T) {
-	var f flow
+	f := &flow{relay: &Relay{}}
 	for _, sequence := range []uint16{65_534, 65_535, 0, 65_535, 1, 1, 2} {
 		f.observeOrigin(rtpOf(7, sequence))
 	}
 	f.observeOrigin(rtpOf(0, 0))                              // the other track
 	f.observeOrigin(rtpOf(9, 40))                             // RTX
 	f.observeOrigin(append([]byte{0x80, 200}, random(30)...)) // SRTCP
-	if link, _ := f.player.ViewerLink(); link.Packets != 9 || link.Lost != 3 {
+	if link, _ := f.ViewerLink(); link.Packets != 9 || link.Lost != 3 {
 		t.Errorf("link = %+v; want 3 of 9 packets lost", link)
+	}
+}
+
+// Otherwise a lone player that vanishes looks as if the origin served no WebRTC.
+func TestSilentPlayerExpectsNoMedia(t *testing.T) {
+	for silence, want := range map[time.Duration]bool{5 * time.Second: false, 10 * time.Second: true} {
+		f := &flow{relay: &Relay{}}
+		f.relay.clock.Store(int64(silence))
+
+		if link, _ := f.ViewerLink(); link.Resting != want {
+			t.Errorf("after %s, it rests: %t; want %t", silence, link.Resting, want)
+		}
 	}
 }
 
