@@ -191,7 +191,7 @@ func (p *performance) limits(v *viewer) experience {
 		e[still] = e[pause] // the players in Chromium do not reconnect
 	}
 	if v.protocol == hls && !p.losesKeptSegments() {
-		e[changes] = 0
+		e[changes] = v.restartsOfOwnPeer()
 		e[unserved] = p.segmentsInTransit()
 	}
 	if v.protocol != webRTC {
@@ -216,6 +216,18 @@ func (s *show) losesKeptSegments() bool {
 	}
 
 	return s.has(killPeer, stopPeer) && s.has(killOrigin, hangOrigin, restartOrigin, drain, move)
+}
+
+// restartsOfOwnPeer is another: links change after a restart. A viewer sees that only if it has sent no request
+// meanwhile. Otherwise it reconnects, and its playlists are not compared.
+func (v *viewer) restartsOfOwnPeer() (count float64) {
+	for _, row := range v.rows {
+		if row == ownPeerRow {
+			count++
+		}
+	}
+
+	return count
 }
 
 // segmentsInTransit is another: an origin may fail between its playlist and the download of the newest segment.
