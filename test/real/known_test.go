@@ -69,10 +69,20 @@ func knownFailures() []knownFailure {
 
 // forgetsDuringHandshake reports whether SRS has cleaned up a stream between a WHIP offer and that session's DTLS.
 func forgetsDuringHandshake(log string) bool {
-	for _, offer := range regexp.MustCompile(`\[\w+\] RTC whip publish`).FindAllStringIndex(log, -1) {
+	return logsDuringHandshake(log, "RTC whip publish", "Live: cleanup die source")
+}
+
+// forgetsPlayer reports whether SRS has cleaned up a stream that never had an encoder, between a WHEP offer for path
+// and that session's DTLS.
+func forgetsPlayer(log, path string) bool {
+	return logsDuringHandshake(log, "RTC whip play /"+path+",", "RTC: cleanup die source, id=[]")
+}
+
+func logsDuringHandshake(log, offerLine, line string) bool {
+	for _, offer := range regexp.MustCompile(`\[\w+\] `+regexp.QuoteMeta(offerLine)).FindAllStringIndex(log, -1) {
 		session, _, _ := strings.Cut(log[offer[0]:], " ")
 		during, _, isDone := strings.Cut(log[offer[1]:], session+" RTC: DTLS handshake done")
-		if isDone && strings.Contains(during, "Live: cleanup die source") {
+		if isDone && strings.Contains(during, line) {
 			return true
 		}
 	}

@@ -87,9 +87,19 @@ func (r *rack) showThrough(h *rackHost, path, row string, fail func(*rackHost)) 
 	p.ended = time.Now()
 	cancel()
 	clients.Wait()
+	r.logForgottenPlayer(path)
 	p.requireRow(row)
 
 	return hadAddress
+}
+
+// logForgottenPlayer names a cause of a long pause that lies in SRS before 7.0.127; see origins.md. It excuses nothing.
+func (r *rack) logForgottenPlayer(path string) {
+	for _, h := range r.hosts {
+		if forgetsPlayer(h.srs.Output(), path) {
+			r.t.Logf("SRS on %s has forgotten a WebRTC viewer that came before the encoder", h.name)
+		}
+	}
 }
 
 func (h *rackHost) runForOtherOrigins(command string) {
