@@ -4,6 +4,7 @@ package bench
 
 import (
 	"fmt"
+	"math"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -116,8 +117,7 @@ func TestCosts(t *testing.T) {
 }
 
 // TestSessionsAreSmall limits the memory that a session retains and that its setup
-// allocates. Garbage from setup fragments the heap. The limits leave room for the garbage of
-// measuring the open sessions each second, of which a slow machine sees more.
+// allocates. Garbage from setup fragments the heap.
 //
 // A session grows by up to 1.5 KB in its first half minute, as the peer measures its health and its load.
 // The limits on retained memory are 0.4 KB above the final size, so a late reading passes too.
@@ -127,19 +127,18 @@ func TestSessionsAreSmall(t *testing.T) {
 		kind                loadtest.Kind
 		retained, allocated float64 // KB
 	}{
-		{loadtest.Publish, 12.2, 38},
-		{loadtest.Play, 12.2, 33},
-		{loadtest.FLV, 10.5, 31},
+		{loadtest.Publish, 12.2, 36},
+		{loadtest.Play, 12.2, 31},
+		{loadtest.FLV, 10.5, 29},
 	} {
 		t.Run(c.kind.String(), func(t *testing.T) {
 			d := loadtest.Start(t)
 			p := startProxy(t, d)
-			allocated := func() float64 { return p.Metric(t, "go_memstats_alloc_bytes_total", "") }
 			before := liveHeap(t, p)
-			begun := allocated()
-			s := d.Open(t, loadtest.Clients{Kind: c.kind, Addr: protocolOf(c.kind).pick(p.RTMP, p.HTTP), Count: sessions, AtOnce: maxConnecting})
-			defer s.Close()
-			setup := (allocated() - begun) / sessions / 1000
+			setup := setupCost(t, p, "go_memstats_alloc_bytes_total", sessions, func(count int) {
+				s := d.Open(t, loadtest.Clients{Kind: c.kind, Addr: protocolOf(c.kind).pick(p.RTMP, p.HTTP), Count: count, AtOnce: maxConnecting})
+				t.Cleanup(s.Close)
+			}) / 1000
 
 			waittest.Eventually(t, "the peer has judged every stream", func() bool {
 				return p.Metric(t, "srsx_streams_by_health", "") == sessions
@@ -171,20 +170,41 @@ func TestSetupCosts(t *testing.T) {
 		t.Run(c.kind.String(), func(t *testing.T) {
 			d := loadtest.Start(t)
 			p := startProxy(t, d)
-			open := func(sessions int) int {
-				d.Open(t, loadtest.Clients{Kind: c.kind, Addr: protocolOf(c.kind).pick(p.RTMP, p.HTTP), Count: sessions, AtOnce: maxConnecting})
-				return sessions
+			open := func(count int) {
+				d.Open(t, loadtest.Clients{Kind: c.kind, Addr: protocolOf(c.kind).pick(p.RTMP, p.HTTP), Count: count, AtOnce: maxConnecting})
 			}
-			calls, _ := traceCalls(t, p.PID(), socketCalls, func() int { return open(traced) })
-			before := p.Metric(t, "go_memstats_mallocs_total", "")
-			open(counted)
-			mallocs := (p.Metric(t, "go_memstats_mallocs_total", "") - before) / counted
+
+			calls, _ := traceCalls(t, p.PID(), socketCalls, func() int {
+				open(traced)
+
+				return traced
+			})
+			mallocs := setupCost(t, p, "go_memstats_mallocs_total", counted, open)
+
 			t.Logf("%.1f system calls and %.0f allocations to set up a session", float64(calls)/traced, mallocs)
 			if float64(calls)/traced > c.calls || mallocs > c.mallocs {
 				t.Errorf("want at most %v and %v", c.calls, c.mallocs)
 			}
 		})
 	}
+}
+
+// setupCost opens sessions in batches, and returns what one session of the cheapest batch adds to a counter.
+// A peer also allocates about 2 KB a second for each open session, to measure it. That comes in bursts, and
+// the total would have more of them on a slow machine.
+func setupCost(t *testing.T, p *peertest.Peer, counter string, sessions int, open func(count int)) float64 {
+	t.Helper()
+
+	const batch = 250 // a scrape adds under 1 KB to each
+
+	cheapest := math.Inf(1)
+	for range sessions / batch {
+		before := p.Metric(t, counter, "")
+		open(batch)
+		cheapest = min(cheapest, p.Metric(t, counter, "")-before)
+	}
+
+	return cheapest / batch
 }
 
 // inUse returns the memory that Go's heap and stacks take, in bytes.
