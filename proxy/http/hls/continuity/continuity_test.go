@@ -45,11 +45,12 @@ func playlist(name string, first, next int) string {
 type peer struct {
 	*continuity.Tracker
 
-	t       rapid.TB
-	request continuity.Request
-	dead    fingerprint.Full
-	left    map[lb.OriginID]string // the playlists of origins that the stream has left
-	kept    []string               // the URIs in its store
+	t        rapid.TB
+	request  continuity.Request
+	dead     fingerprint.Full
+	alsoDead fingerprint.Full
+	left     map[lb.OriginID]string // the playlists of origins that the stream has left
+	kept     []string               // the URIs in its store
 }
 
 // Has implements [continuity.Store].
@@ -67,7 +68,7 @@ func cluster(t rapid.TB, n int) []*peer {
 
 		p := &peer{t: t, request: continuity.Request{Playlist: "cam", Audience: "all"}}
 		p.Tracker, peers[i] = continuity.New(continuity.Config{
-			Hold: 30 * time.Second, IsUp: func(origin fingerprint.Full) bool { return origin != p.dead },
+			Hold: 30 * time.Second, IsUp: func(origin fingerprint.Full) bool { return origin != p.dead && origin != p.alsoDead },
 			Group: g, Store: p,
 		}), p
 	}
@@ -417,6 +418,31 @@ func TestSegmentThatOnlyAnotherPeerHasKeptIsAGap(t *testing.T) {
 				behind.require(b, "", c.waiting)
 				behind.require(b, playlist("b", 0, 1), c.next)
 				ahead.require(b, playlist("b", 0, 1), "6 a6 a7 a8 a9 | b0")
+			})
+		})
+	}
+}
+
+// The second origin dies while the peer downloads its first segment.
+func TestPlaylistKeepsItsLengthThroughTwoCrashes(t *testing.T) {
+	for name, c := range map[string]struct {
+		kept []string
+		want string
+	}{
+		"one segment was on its way":  {[]string{"a5.ts", "a6.ts", "a7.ts", "a8.ts", "a9.ts"}, "7 a7 a8 a9 | b0 | c0"},
+		"each origin has lost one":    {[]string{"a5.ts", "a6.ts", "a7.ts", "a8.ts"}, "7 a7 a8 a9 | b0 | c0"},
+		"the store has let go of all": {nil, "11 | c0"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				p := cluster(t, 1)[0]
+				p.require(a, playlist("a", 5, 10), "5 a5 a6 a7 a8 a9")
+				p.require(b, playlist("b", 0, 1), "6 a6 a7 a8 a9 | b0")
+
+				p.dead = b
+				p.alsoDead = a
+				p.kept = c.kept
+				p.require(fingerprint.Full{'c'}, playlist("c", 0, 1), c.want)
 			})
 		})
 	}

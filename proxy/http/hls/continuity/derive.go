@@ -132,8 +132,8 @@ func (n *numbering) firstAvailable(before, w *window, placeOf func(segment) plac
 		}
 
 		at := placeOf(s)
-		if at == lost && i > 0 && earlier[i-1].Run == s.Run { // the last may have been on its way
-			at = min(placeOf(earlier[i-1]), inStore)
+		if at == lost && wasOnItsWay(earlier[:i+1], placeOf) {
+			at = inStore
 		}
 
 		needsEndOfMap := s.has("#EXT-X-MAP") && !w.Segments[0].has("#EXT-X-MAP") // no tag says that
@@ -147,4 +147,20 @@ func (n *numbering) firstAvailable(before, w *window, placeOf func(segment) plac
 	}
 
 	return first
+}
+
+// wasOnItsWay reports whether the store lacks the newest segment only because its origin has failed during the download.
+// Then the store has the segment before it, unless that too was the last of a run.
+func wasOnItsWay(segments []segment, placeOf func(segment) place) bool {
+	for i := len(segments) - 1; i > 0; i-- {
+		previous := segments[i-1]
+		if placeOf(previous) == inStore {
+			return true
+		}
+		if previous.Run == segments[i].Run {
+			break
+		}
+	}
+
+	return false
 }
