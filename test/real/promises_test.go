@@ -137,8 +137,8 @@ func (p promises) to(v *viewer, s *show) (sum limits) {
 	}
 
 	if v.protocol == hls {
-		sum.loss += s.unwatchedTime()
-	} else if s.unwatchedTime() > 0 { // the media of the whole pause has waited at the origin that fails
+		sum.loss += s.unwatchedTime(killOrigin, hangOrigin, restartOrigin)
+	} else if s.unwatchedTime(killOrigin, hangOrigin, restartOrigin, drain, move) > 0 { // the media of the whole pause has waited at the old origin
 		sum.loss = max(sum.loss, 2*s.downtime(viewersLine, edgesLine)+gop)
 	}
 
@@ -146,12 +146,12 @@ func (p promises) to(v *viewer, s *show) (sum limits) {
 	return sum
 }
 
-// unwatchedTime is how long the viewers have been cut off when their origin fails. No proxy has the segments of that time.
-func (s *show) unwatchedTime() (sum time.Duration) {
+// unwatchedTime is how long the viewers have been cut off when one of the actions happens. No proxy has the media of that time.
+func (s *show) unwatchedTime(actions ...action) (sum time.Duration) {
 	var before event
 	for _, e := range s.events {
 		isCutOff := (before.leg == viewersLine || before.leg == edgesLine) && e.after < 2*before.length
-		if isCutOff && slices.Contains([]action{killOrigin, hangOrigin, restartOrigin}, e.action) {
+		if isCutOff && slices.Contains(actions, e.action) {
 			sum += e.after
 		}
 
