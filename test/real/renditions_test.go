@@ -193,9 +193,9 @@ func (c *choosers) mostApart() time.Duration {
 }
 
 func (c *choosers) keepLog() {
-	text, err := chromedp.Run(c.page.ctx, chromedp.Evaluate[string](`hlsLog.join("\n")`))
+	text, err := chromedp.Run(c.page.ctx, chromedp.Evaluate[string](`choosersLog.join("\n")`))
 	if err == nil {
-		c.keep("hls.js.log", []byte(text))
+		c.keep("choosers.log", []byte(text))
 	}
 }
 
