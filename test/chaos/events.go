@@ -92,7 +92,7 @@ func (e *events) run(t *testing.T) {
 // finish checks that the events have left no row in the agreed state, except for the last versions of the
 // configuration, the fleet's id, the list of vhosts, the shows, which expire after a day, and the opened locks, which
 // keep the recordings of their streams closed.
-func (e *events) finish(tb testing.TB) {
+func (e *events) finish(tb testing.TB, c *clients) {
 	tb.Helper()
 
 	e.lasting.Kill()
@@ -102,8 +102,12 @@ func (e *events) finish(tb testing.TB) {
 		pause(tb, time.Second)
 		e.openLocks(tb.Context())
 
+		// An edge that has left can be the last holder of a show. Its rows then stay as long as the orphaned placement.
+		state := e.fleet.fetchState(tb, 0)
+		e.fleet.playOrphans(tb, c, state)
+
 		left = nil
-		for row := range e.fleet.fetchState(tb, 0).Tables().All() {
+		for row := range state.Tables().All() {
 			if !slices.Contains([]string{"config", "fleet", "key-vhost", "shows", "opened-locks"}, row.Table) {
 				left = append(left, row.Table+": "+row.Key)
 			}

@@ -80,7 +80,7 @@ func Soak(t *testing.T, binary string, duration time.Duration) (taken []Sample, 
 	})
 	leave()
 
-	s.events.finish(t)
+	s.events.finish(t, s.clients)
 	_, violations = f.finish(t, before, s.clients, replicas)
 	return taken, violations
 }
