@@ -139,7 +139,7 @@ OVERLAY  := .tools/repeatable
 ONE_SEED := $(if $(filter file,$(origin SEED)),,-seed $(SEED))
 simulate: SEEDS ?= 10000
 simulate: TEST ?= TestSeeds|TestLaws|TestRunsRepeat
-simulate: ## clusters on a fake clock and network; SEEDS=n (10000), or replay one with TEST=TestLaws SEED=n
+simulate: ## clusters on a fake clock and network; SEEDS=n (10000, 40 minutes), or replay one with TEST=TestLaws SEED=n
 	flags='-tags repeatable -overlay $(OVERLAY)/overlay.json'; \
 	test/tools/repeatable.sh $(OVERLAY) || { flags=; echo 'Going on without the overlay: two runs of a seed may differ.'; }; \
 	go test -vet=off $$flags -count=1 -timeout 2h ./test/simulation -run '^($(TEST))$$' -v -seeds $(SEEDS) -days $(SEEDS) $(ONE_SEED)
