@@ -23,7 +23,10 @@ type frame struct {
 
 	stamp time.Duration // the origin's timestamp
 	at    time.Duration // on the clock of [Recorded.Start]
-	data  []byte        // all of a frame of sound, or the end of a key frame or of other data
+
+	// data is the same at all origins: a frame of sound without its header, or the end of a key frame or of other data.
+	data   []byte
+	header []byte // of AAC, which each origin writes in its own way; otherwise nil
 }
 
 func isPicture(f frame) bool { return f.isPicture }
@@ -103,8 +106,9 @@ func appendSoundFrames(frames []frame, f frame, data []byte) []frame {
 	}
 
 	for _, packet := range packets {
-		f.data = data[:headerSize+len(packet.AU)]
-		data = data[len(f.data):]
+		f.header = data[:headerSize]
+		f.data = packet.AU
+		data = data[headerSize+len(packet.AU):]
 		frames = append(frames, f)
 
 		f.startsPacket = false

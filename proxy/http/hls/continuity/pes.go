@@ -37,14 +37,14 @@ func appendSound(to []byte, frames []frame, following []byte) []byte {
 // newPES returns a PES packet with a PTS (section 2.4.3.6).
 func newPES(id byte, f frame) []byte {
 	const afterLength = 3 + ts.StampSize
-	size := afterLength + len(f.data)
+	size := afterLength + len(f.header) + len(f.data)
 	ticks := uint64(f.stamp / time.Microsecond * 9 / 100) // 90 kHz
 
 	stamp := [ts.StampSize]byte{0x21} // the prefix of a PTS without a DTS
 	ts.WriteStamp(stamp[:], ticks)
 
 	pes := append([]byte{0, 0, 1, id, byte(size >> 8), byte(size), 0x80, 0x80, ts.StampSize}, stamp[:]...)
-	return append(pes, f.data...)
+	return slices.Concat(pes, f.header, f.data)
 }
 
 // appendPackets appends a PES packet as TS packets, whose continuity counters are 0.

@@ -102,11 +102,14 @@ func afterLastSound(before, after *timeline) Seam {
 	}
 }
 
+// fixedHeaderSize is the number of bytes that all ADTS headers of a track start with (ISO 14496-3, section 1.A.2.2.1).
+const fixedHeaderSize = 3
+
 // soundMend makes the next origin's sound start just where the old one's ends. Origins collect sound
 // and write it late, each in its own way, so a cut at a key frame is not the same cut in the sound.
 type soundMend struct {
 	dropped []frame // each starts a PES packet of the next origin
-	added   []frame // from the old origin, with the next one's timestamps
+	added   []frame // from the old origin, with the next one's timestamps and headers
 	before  frame   // the next origin's frame that follows them
 }
 
@@ -135,6 +138,9 @@ func mendSound(old *timeline, cut int, next []frame, shift time.Duration) soundM
 		mend.added = slices.DeleteFunc(slices.Clone(old.frames[cut:at]), func(other frame) bool { return !other.isSound })
 		for i := range mend.added {
 			mend.added[i].stamp += f.stamp - old.frames[at].stamp
+			if f.header != nil {
+				copy(mend.added[i].header, f.header[:fixedHeaderSize])
+			}
 		}
 		break
 	}

@@ -32,7 +32,14 @@ type origin struct {
 	late      time.Duration
 	soundOnly bool
 	slide     bool // all key frames are alike
+	mpeg2     bool // it calls its sound MPEG-2, as SRS does; only without a batch
 }
+
+// The start of the ADTS header of a frame of sound.
+var (
+	mpeg4Header = []byte{0xff, 0xf1, 0x54}
+	mpeg2Header = []byte{0xff, 0xf9, 0x54}
+)
 
 func (o origin) segments(tb testing.TB) (all []continuity.Recorded) {
 	tb.Helper()
@@ -60,7 +67,13 @@ func (o origin) segments(tb testing.TB) (all []continuity.Recorded) {
 		if err != nil {
 			tb.Fatal(err)
 		}
-		all = append(all, continuity.Recorded{Body: bytes.Clone(b.Bytes()), Start: time.Duration(from)*tick + o.late, Duration: time.Duration(o.cuts[i+1]-from) * tick})
+
+		body := bytes.Clone(b.Bytes())
+		if o.mpeg2 {
+			body = bytes.ReplaceAll(body, mpeg4Header, mpeg2Header)
+		}
+
+		all = append(all, continuity.Recorded{Body: body, Start: time.Duration(from)*tick + o.late, Duration: time.Duration(o.cuts[i+1]-from) * tick})
 		b.Reset()
 	}
 	return all
@@ -141,8 +154,11 @@ func TestPlayerGetsEachFrameOnce(t *testing.T) {
 		"the old origin writes sound late": {origin{cuts: []int{0, 64, 128}, batch: 14}, origin{cuts: []int{64, 128}}, 64},
 		"the next one writes sound late":   {origin{cuts: []int{0, 64, 128, 192}}, origin{cuts: []int{90, 192}, batch: 14}, 128},
 		"other timestamps, a late clock":   {origin{cuts: []int{0, 64, 256}, batch: 14}, origin{cuts: []int{128, 320}, shift: -900, late: 700 * time.Millisecond}, 128},
+		"from nginx to SRS":                {origin{cuts: []int{0, 64, 128}, batch: 14}, origin{cuts: []int{64, 128}, mpeg2: true}, 64},
+		"from SRS to nginx":                {origin{cuts: []int{0, 64, 128, 192}, mpeg2: true}, origin{cuts: []int{90, 192}, batch: 14}, 128},
 		"a slide":                          {origin{cuts: []int{0, 64, 256}, slide: true}, origin{cuts: []int{128, 320}, slide: true, shift: 5}, 128},
 		"only sound":                       {origin{cuts: []int{0, 70, 140}, soundOnly: true, batch: 14}, origin{cuts: []int{100, 212}, soundOnly: true, batch: 14, shift: 77}, 140},
+		"only sound, from nginx to SRS":    {origin{cuts: []int{0, 70, 140}, soundOnly: true, batch: 14}, origin{cuts: []int{100, 212}, soundOnly: true, mpeg2: true, late: 300 * time.Millisecond}, 140},
 		"only sound, a frame a packet":     {origin{cuts: []int{0, 70, 140}, soundOnly: true}, origin{cuts: []int{75, 130, 200}, soundOnly: true}, 140},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -163,6 +179,10 @@ func TestPlayerGetsEachFrameOnce(t *testing.T) {
 			}
 			if lasts := durationOf(s.Next); lasts != time.Duration(end-c.want)*tick {
 				t.Errorf("the next origin's part lasts %s; want %s", lasts, time.Duration(end-c.want)*tick)
+			}
+
+			if first := s.Next[0].Body; bytes.Contains(first, mpeg2Header) && bytes.Contains(first, mpeg4Header) {
+				t.Error("the sound of the next origin's first segment has two kinds of header")
 			}
 		})
 	}
