@@ -89,7 +89,7 @@ test-all: deps tidy-check lint race unraced manifests judge e2e spellings ## all
 	$(MAKE) --no-print-directory fault
 	$(MAKE) --no-print-directory shows
 
-long: deps cross e2e-long fuzz faults chaos soak healthy ## what is slow by nature; four hours
+long: deps cross e2e-long fuzz faults chaos soak healthy ## what is slow by nature; over five hours
 	go test -tags full,long -count=1 -parallel 4 -timeout 30m $(filter-out ./test/%,$(call tagged,[^!]long))
 
 # Without a package argument, go test also prints the summary of a run that passes.
