@@ -169,6 +169,21 @@ func (p *performance) runEvents(players *choosers) {
 	}
 
 	p.pass(p.longestPause() + 2*time.Second - time.Since(last))
+	p.pass(p.backlogTime() - time.Since(p.began))
+}
+
+// backlogTime is how long WebRTC viewers may need to recover from an outage before the origin. The origin passes the
+// backlog on at once, and cannot repeat what is lost of it. A loss shows only in the next whole picture, so an earlier end
+// would count it for one viewer and not for the other.
+func (s *show) backlogTime() time.Duration {
+	const nextKeyFrames = 12 * time.Second // three GOPs at the highest bit rate
+
+	down := s.downtime(encodersLine, originsLine)
+	if down == 0 || !slices.Contains(s.viewers(), webRTC) {
+		return 0
+	}
+
+	return 3*down + nextKeyFrames // TCP waits up to twice as long, and catches up at three times the bit rate or more
 }
 
 // holdStreamAlone plays from the origin alone while its encoder connects. Without a player, SRS before 7.0.127
