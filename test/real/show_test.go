@@ -175,8 +175,11 @@ func (s *show) kind() clips.Kind {
 // hasOneIDR reports whether only the first picture of the clip is an IDR picture.
 func (s *show) hasOneIDR() bool { return s.clip == "open-gop" || s.clip == "intra-refresh" }
 
+// hidesKeyFramesFromSRS reports whether SRS finds no key frame at which to end a segment.
 func (s *show) hidesKeyFramesFromSRS() bool {
-	return s.is(realorigin.SRS) && s.encoder == srt && s.hasOneIDR()
+	hasNone := s.clip == "sound-only" || (s.encoder == srt && s.hasOneIDR())
+
+	return s.is(realorigin.SRS) && hasNone
 }
 
 // gop is the time between key frames, and the length of an HLS segment.
