@@ -102,11 +102,16 @@ func TestAutomaticRebalanceIgnoresPeaksAndMovesNothingBack(t *testing.T) {
 func TestLeaderAsksOnlyOriginsThatSendNoLoad(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		all := peers(t, 2)
-		var asked sync.Map // a counter by "peer origin"
+
+		var mu sync.Mutex
+		asked := make(map[string][]time.Time) // by "peer origin"
 		for i, p := range all {
 			p.measure(t, lb.Meters{Usage: func() []lb.StreamUsage { return nil }, Load: func(_ context.Context, o lb.Origin) (lb.Load, error) {
-				count, _ := asked.LoadOrStore(fmt.Sprint(i, " ", o.ID), 0)
-				asked.Store(fmt.Sprint(i, " ", o.ID), count.(int)+1) //nolint:errcheck // it has only ints
+				mu.Lock()
+				defer mu.Unlock()
+
+				key := fmt.Sprint(i, " ", o.ID)
+				asked[key] = append(asked[key], time.Now())
 				if o.ID == "mute" {
 					return lb.Load{}, errors.ErrUnsupported
 				}
@@ -126,11 +131,23 @@ func TestLeaderAsksOnlyOriginsThatSendNoLoad(t *testing.T) {
 			}
 			time.Sleep(6 * time.Second)
 		}
-		counts := make(map[any]any)
-		asked.Range(func(key, count any) bool { counts[key] = count; return true })
-		if len(counts) != 3 || counts["0 static"] != 5 || counts["0 plain"] != 5 || counts["0 mute"] != 1 {
-			t.Errorf("asked %v; want static and plain every six seconds, and mute once, by the leader", counts)
+
+		mu.Lock()
+		defer mu.Unlock()
+
+		if len(asked) != 3 || len(asked["0 static"]) < 5 || len(asked["0 plain"]) < 5 || len(asked["0 mute"]) != 1 {
+			t.Errorf("asked %v; want static and plain all the time, and mute once, by the leader", asked)
 		}
+
+		// The time of the first question varies, because a peer that has just started may report early.
+		for key, times := range asked {
+			for i := 1; i < len(times); i++ {
+				if pause := times[i].Sub(times[i-1]); pause.Round(time.Second) != 6*time.Second {
+					t.Errorf("%s is asked again after %s; want six seconds", key, pause)
+				}
+			}
+		}
+
 		if o, _ := all[1].Origin("static"); o.Load == nil || o.Load.CPUPercent != 95 || !o.LastSeen.IsZero() {
 			t.Errorf("the other peer has %+v; want the load, and no heartbeat", o)
 		}
