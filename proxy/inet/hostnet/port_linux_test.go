@@ -3,6 +3,7 @@ package hostnet_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"net/netip"
@@ -62,7 +63,8 @@ func TestCheckPortFindsWhatAListenerWould(t *testing.T) {
 func TestCheckPortLeavesThePortToAPeerThatStarts(t *testing.T) {
 	for _, network := range []string{"tcp", "udp"} {
 		t.Run(network, func(t *testing.T) {
-			addr := netip.MustParseAddrPort("127.0.0.1:" + peertest.FreePort(t))
+			port := peertest.FreePort(t)
+			addr := netip.MustParseAddrPort("0.0.0.0:" + port)
 
 			ctx, stop := context.WithCancel(t.Context())
 			var doctor sync.WaitGroup
@@ -75,8 +77,9 @@ func TestCheckPortLeavesThePortToAPeerThatStarts(t *testing.T) {
 				}
 			})
 
-			for range 5000 {
-				socket, _ := open(t, network, addr.String())
+			// Each start has its own address, so that only the doctor's can be in its way, and no socket that is still closing.
+			for i := range 5000 {
+				socket, _ := open(t, network, fmt.Sprintf("127.1.%d.%d:%s", i/250, 1+i%250, port))
 				_ = socket.Close()
 			}
 		})
