@@ -108,21 +108,30 @@ func (v VHosts) readFolder(t *Target) {
 	if fleet.Possible.FolderFiles == nil {
 		return
 	}
+
 	named, isPublished := v.profileOf(t.Stream)
 	if named.Known && named.FolderFiles == nil {
 		return
 	}
+
 	file := t.Written.Name + t.Ext
 	app, name := path.Split(t.Written.App)
 	app = cmp.Or(strings.TrimSuffix(app, "/"), defaultApp)
 	owner := lb.Stream{VHost: t.Written.VHost, App: app, Name: TrimMediaExt(name)}
+
 	profile, hasOwner := v.profileOf(owner)
 	hasFolder := profile.FolderFiles != nil && !isPublished
+	isPlaylist := t.Ext == ".m3u8"
+
+	// A playlist with a name that the origin never gives is another stream's address. So /live/cam.m3u8 still
+	// works while an encoder publishes to the path "live".
+	isInFolder := hasFolder && (!isPlaylist || profile.FolderFiles.Has(file))
 	isOwnFile := fleet.Known.FolderFiles.Has(file)
-	isOtherAddress := isPublished && !hasOwner && t.Ext == ".m3u8" && t.Written.Name != "index"
-	if hasFolder || (isOwnFile && !isOtherAddress) {
+	isOtherAddress := isPublished && !hasOwner && isPlaylist && t.Written.Name != "index"
+	if isInFolder || (isOwnFile && !isOtherAddress) {
 		t.Folder = owner
 	}
+
 	if hasFolder || fleet.Possible.FolderFiles.Has(file) {
 		t.addForms(app, name)
 	}

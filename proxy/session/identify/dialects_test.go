@@ -53,6 +53,13 @@ func TestAddressesOfOtherOrigins(t *testing.T) {
 		"any file of a published stream": {
 			origins: mtx, at: get("h", "/cam/x.vtt"), live: "|live|cam", stream: "|cam|x", upstream: "cam/x", folder: "|live|cam", forms: "|live|cam",
 		},
+		"playlist of a published stream": {
+			origins: mtx, at: get("h", "/cam/video1_stream.m3u8"), live: "|live|cam",
+			stream: "|cam|video1_stream", upstream: "cam/video1_stream", folder: "|live|cam", forms: "|live|cam",
+		},
+		"playlist of another stream, while an encoder without a stream key publishes to its app": {
+			origins: mtx, at: get("h", "/live/cam.m3u8"), live: "|live|live", stream: "|live|cam", upstream: "live/cam", forms: "|live|live",
+		},
 	} {
 		got, err := identify.VHosts{}.With(tc.live).WithDialects(tc.origins).Identify(tc.at)
 		if err != nil || got.Unclear != nil {
