@@ -1,5 +1,5 @@
 # `make help` lists what there is. Everything a target needs that is not Go
-# itself is installed by `make deps`, into the system (apt) or into .tools/.
+# or Node.js is installed by `make deps`, into the system (apt) or into .tools/.
 # test/README.md explains the build tags `full` and `long`.
 
 SHELL       := /bin/bash
@@ -10,13 +10,13 @@ TOOLS       := $(CURDIR)/.tools/bin
 AGAIN       := test/tools/again.sh
 OFFLINE     := -exec $(CURDIR)/test/tools/offline.sh
 GOLANGCI    := $(TOOLS)/golangci-lint
-GOLANGCI_V  := v2.15.0
+GOLANGCI_V  := v2.16.0
 BENCHSTAT   := $(TOOLS)/benchstat
-BENCHSTAT_V := v0.0.0-20260709024250-82a0b07e230d
+BENCHSTAT_V := v0.0.0-20260929162123-406019bb8b68
 CYCLONEDX   := $(TOOLS)/cyclonedx-gomod
-CYCLONEDX_V := v1.9.0
+CYCLONEDX_V := v1.10.0
 NFPM        := $(TOOLS)/nfpm
-NFPM_V      := v2.45.2
+NFPM_V      := v2.49.1
 UNIT        := ./cluster/... ./cmd/... ./fsm/... ./lb/... ./proxy/...
 # These start no goroutine, and the race detector makes their generated tests ten times slower.
 SERIAL      := ./proxy/media/... $(addprefix ./proxy/,session/failover channel/mediafile http/hls/continuity http/hls/link)
@@ -76,7 +76,7 @@ FIRST_TIER := GOGC=200 go test -vet=off -p 6
 test: ## the tests that need only Go; on two cores 8 to 11 minutes at first, then 3 to 4
 	GOGC=200 go list -export ./cmd/srsx >/dev/null
 	$(FIRST_TIER) ./test/e2e ./...
-	@echo "make test-all adds linters, the race detector, slow tests, Redis, real origins, decoders and a browser. It needs Debian and root."
+	@echo "make test-all adds linters, the race detector, slow tests, Redis, real origins, decoders and a browser. It needs Debian, root and Node.js 26."
 
 stalls: ## make test while its processes are stopped at random moments; SEED=n (1), TAGS=full, PACKAGES=./...
 	STALL_SEED=$(SEED) $(FIRST_TIER) -tags '$(TAGS)' -timeout 30m -count=1 -exec $(CURDIR)/test/tools/stall.sh $(PACKAGES)

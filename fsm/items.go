@@ -25,7 +25,7 @@ type ItemWrite struct {
 func RemoveItems(items ...Item) *WriteItems {
 	c := &WriteItems{}
 	for _, item := range items {
-		c.Writes = append(c.Writes, ItemWrite{Item: Item{Table: item.Table, Key: item.Key}, Expect: item.Revision})
+		c.Writes = append(c.Writes, ItemWrite{Table: item.Table, Key: item.Key, Expect: item.Revision})
 	}
 
 	return c

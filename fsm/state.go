@@ -41,7 +41,7 @@ type State struct {
 // NewState returns an empty state.
 func NewState() *State {
 	return &State{
-		view:       view{byStream: newTree(lessByStream), tables: NewTables()},
+		byStream: newTree(lessByStream), tables: NewTables(),
 		byExpiry:   newTree(lessByExpiry),
 		withCopies: newTree(lessByStream),
 		version:    FirstVersion,

@@ -224,7 +224,7 @@ func (c *Cluster) WaitLeader(among ...*Peer) *Peer {
 func (c *Cluster) Elect(p *Peer) {
 	c.t.Helper()
 	before := p.Node.Status().Term
-	request := &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}}
+	request := &raft.TimeoutNowRequest{ProtocolVersion: raft.ProtocolVersionMax}
 	var sent time.Time
 	waittest.Eventually(c.t, "the peers elect "+p.ID, func() bool {
 		if time.Since(sent) > 10*time.Second { // raft may drop the request during another election

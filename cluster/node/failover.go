@@ -215,7 +215,7 @@ func (f *failover) standNow(ctx context.Context) {
 	// TimeoutNow, the message of a leadership transfer, is the only way to make raft start an election.
 	self := f.transport.LocalAddr()
 	err := f.transport.TimeoutNow(raft.ServerID(f.self), self, &raft.TimeoutNowRequest{
-		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(f.self)},
+		ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(f.self),
 	}, &raft.TimeoutNowResponse{})
 	if err != nil {
 		f.log.WarnContext(ctx, "election not started", "err", err)

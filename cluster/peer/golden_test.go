@@ -92,7 +92,7 @@ func writeGolden(t *testing.T, file string) {
 		fsm.Move{Stream: stream("moved"), To: "o2", Incarnation: other},
 		fsm.Adopt{Stream: stream("found"), Origin: "o3"},
 		fsm.Forget{Stream: stream("forgotten")},
-		&fsm.WriteItems{Writes: []fsm.ItemWrite{{Item: fsm.Item{Table: "t", Key: "in the log", Value: "v", Revision: 2}}}},
+		&fsm.WriteItems{Writes: []fsm.ItemWrite{{Table: "t", Key: "in the log", Value: "v", Revision: 2}}},
 		fsm.Place{Stream: stream("together"), Origin: "o", Incarnation: first, Holder: holder, Publish: true},
 		fsm.Place{Stream: stream("and elsewhere"), Origin: "o2", Incarnation: other, Holder: holder},
 	); err != nil {

@@ -69,7 +69,7 @@ func (r *roster) lookUp(name string) (gossip.Member, error) {
 		return m, nil
 	}
 	if r.isServer(name) {
-		return gossip.Member{Meta: gossip.Meta{ID: name}}, nil
+		return gossip.Member{ID: name}, nil
 	}
 	return gossip.Member{}, node.ErrUnknownMember
 }

@@ -3,7 +3,7 @@
 #   docker build -f docs/deploy/Dockerfile -t srsx .
 #
 # With --platform linux/arm64, Go compiles for that processor, and nothing is emulated.
-FROM --platform=$BUILDPLATFORM golang:1.26 AS build
+FROM --platform=$BUILDPLATFORM golang:1.27 AS build
 WORKDIR /src
 COPY . .
 ARG TARGETARCH

@@ -126,7 +126,7 @@ func (t *Tracker) Watch(o lb.Origin) {
 	w := t.watched[o.ID]
 	if w == nil || w.origin.Incarnation != o.Incarnation {
 		former := cmp.Or(w, &watch{}).origin.Incarnation
-		w = &watch{Signs: Signs{Seen: time.Now(), Former: former}, backoff: jobs.Backoff{Min: 2 * minBackoff, Max: maxBackoff}}
+		w = &watch{Seen: time.Now(), Former: former, backoff: jobs.Backoff{Min: 2 * minBackoff, Max: maxBackoff}}
 		t.watched[o.ID] = w
 	}
 

@@ -16,8 +16,8 @@ var start = time.Unix(1e9, 0)
 
 func idle(name string) lb.EdgeReport {
 	return lb.EdgeReport{
-		EdgeSite:  lb.EdgeSite{Name: name, Host: name + ".example", Ports: map[string]lb.EdgePort{"http": {Number: 443, TLS: true}}},
-		EdgeUsage: lb.EdgeUsage{MaxSessions: 1000}, Made: 1,
+		Name: name, Host: name + ".example", Ports: map[string]lb.EdgePort{"http": {Number: 443, TLS: true}},
+		MaxSessions: 1000, Made: 1,
 	}
 }
 
@@ -31,7 +31,7 @@ func boardOf(reports ...lb.EdgeReport) *locate.Board {
 }
 
 func viewerOf(stream string) locate.Viewer {
-	return locate.Viewer{EdgeQuestion: lb.EdgeQuestion{Stream: stream, Listener: "http", TLS: true}, Choosers: 1}
+	return locate.Viewer{Stream: stream, Listener: "http", TLS: true, Choosers: 1}
 }
 
 func namesOf(sites []lb.EdgeSite) string {

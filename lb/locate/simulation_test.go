@@ -89,7 +89,7 @@ func (w *world) run(duration time.Duration, viewers int, stream func() int) {
 
 // report takes up to 300 ms to each peer, and one in twenty is lost.
 func (w *world) report(e *simulatedEdge) {
-	report := lb.EdgeReport{EdgeSite: lb.EdgeSite{Name: e.name, Host: e.name}, EdgeUsage: e.usage, Made: w.now.UnixMicro()}
+	report := lb.EdgeReport{Name: e.name, Host: e.name, EdgeUsage: e.usage, Made: w.now.UnixMicro()}
 	for _, pull := range e.pulls {
 		report.Pulls = append(report.Pulls, pull)
 	}
@@ -104,7 +104,7 @@ func (w *world) report(e *simulatedEdge) {
 // join asks any peer. The viewer takes up to a second to its edge.
 func (w *world) join(number int) {
 	stream := fmt.Sprint("live/s", number)
-	viewer := locate.Viewer{EdgeQuestion: lb.EdgeQuestion{Stream: stream}, Guarded: w.guarded, Choosers: w.peers}
+	viewer := locate.Viewer{Stream: stream, Guarded: w.guarded, Choosers: w.peers}
 
 	sites := w.boards[w.random.IntN(w.peers)].Choose(viewer, w.now)
 	if len(sites) == 0 {

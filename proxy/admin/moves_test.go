@@ -80,7 +80,7 @@ func (fragmentedAtC) Of(o lb.Origin) kind.Profile {
 	if o.ID == "a" {
 		return kind.Profile{Kind: srs.Kind{}}
 	}
-	return kind.Profile{Kind: mediamtx.Kind{}, Dialect: kind.Dialect{FragmentedHLS: o.ID == "c"}}
+	return kind.Profile{Kind: mediamtx.Kind{}, FragmentedHLS: o.ID == "c"}
 }
 
 func (fragmentedAtC) Fleet() kind.Fleet { return kind.Fleet{} }

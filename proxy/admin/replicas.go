@@ -41,12 +41,12 @@ func ownID(o lb.Origin, all []lb.OriginStatus) lb.OriginID {
 
 // firstReplica undoes ownID.
 func (n *originNames) firstReplica(name string) (id lb.OriginID, found bool) {
-	at := strings.LastIndexByte(name, '@')
-	if at < 0 {
+	base, ip, found := strings.CutLast(name, "@")
+	if !found {
 		return "", false
 	}
-	o, known := n.balancer.Origin(lb.OriginID(name[:at]))
-	return o.ID, known && o.Static && o.IP == name[at+1:]
+	o, known := n.balancer.Origin(lb.OriginID(base))
+	return o.ID, known && o.Static && o.IP == ip
 }
 
 // resolveTarget is resolve for the target of a move, which may be any replica.

@@ -61,7 +61,7 @@ func (p *pull[S]) fetch(ctx context.Context, mediaDue time.Time) (final bool, er
 
 	session, err := p.pulls.config.Opener.Open(ctx, proxy.Request{
 		Stream: p.req.Stream, Protocol: p.pulls.config.Protocol, Kind: proxy.KindPull, Client: p.req.Client, Permit: proxy.PullPermit(p.req.Stream),
-		Spelling: proxy.Spelling{Written: p.req.written()}, Movable: p.pulls.config.movable,
+		Written: p.req.written(), Movable: p.pulls.config.movable,
 	})
 	if err != nil {
 		return false, err

@@ -146,7 +146,7 @@ func startEdge(t *testing.T, token string, own *group.Group, upstreams ...*upstr
 
 	table := sessions.NewTable(prometheus.NewRegistry())
 	c := NewClient(Config{
-		Identity: Identity{ID: "1", Name: own.Self().Name}, Token: token, Group: own, Log: slog.New(slog.DiscardHandler),
+		ID: "1", Name: own.Self().Name, Token: token, Group: own, Log: slog.New(slog.DiscardHandler),
 		Upstreams: func() []lb.OriginStatus { return origins }, Sessions: func() *sessions.Table { return table },
 		Lagging: func() []lb.Stream { return nil }, SetVHosts: func([]string) {},
 		Dial: func(_ context.Context, endpoint string) (net.Conn, error) {
@@ -399,7 +399,7 @@ func TestEdgeIsConfinedToItsNameAndItsCalls(t *testing.T) {
 		c := startEdge(t, secret, own, u)
 
 		edges := slices.Collect(u.hub.Edges(t.Context()))
-		_, _ = c.Report(t.Context(), lb.EdgeReport{EdgeSite: lb.EdgeSite{Name: "peer"}})
+		_, _ = c.Report(t.Context(), lb.EdgeReport{Name: "peer"})
 		if len(edges) != 1 || edges[0].Name != name || u.reported.Name != name {
 			t.Fatalf("edges: %+v; reported as %q", edges, u.reported.Name)
 		}

@@ -28,7 +28,7 @@ type attempt struct {
 
 // Open implements [follow.Protocol].
 func (x *exchange) Open(ctx context.Context, origin lb.Origin, u follow.Upstream) (follow.Conn, error) {
-	a := &attempt{permit: x.session.Permit(), ctx: ctx, origin: origin, upstream: u, legHandle: legHandle{x: x}}
+	a := &attempt{permit: x.session.Permit(), ctx: ctx, origin: origin, upstream: u, x: x}
 	err := errClientLeft
 	x.do(func() {
 		if !x.stopped && x.refusal == "" {

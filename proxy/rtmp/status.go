@@ -34,7 +34,7 @@ func refusalStatus(s start, reason string) *rtmpwire.Message {
 
 // otherStreamStatus refuses a second stream or direction on a connection.
 func otherStreamStatus(command rtmpwire.Command) *rtmpwire.Message {
-	other := start{rawCommand: rawCommand{command: command}, publish: command.Name == "publish"}
+	other := start{command: command, publish: command.Name == "publish"}
 	return refusalStatus(other, "a connection publishes or plays one stream: use another for this one")
 }
 

@@ -25,10 +25,9 @@ import (
 	"srsx/proxy/transport/datagram"
 	"srsx/test/kit/proxytest"
 	"srsx/test/kit/routertest"
-	"srsx/test/kit/srttest"
 )
 
-func TestMain(m *testing.M) { proxytest.VerifyMain(m, srttest.LeftBehind()) }
+func TestMain(m *testing.M) { proxytest.VerifyMain(m) }
 
 // soon is the default handshake timeout plus slack for a busy machine.
 const soon = 5 * time.Second

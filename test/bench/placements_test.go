@@ -87,6 +87,6 @@ func (t trio) processor(tb testing.TB) (sum time.Duration) {
 // load places streams at the process.
 func (p *process) load(tb testing.TB, prefix string, callers, count int) (r Result) {
 	tb.Helper()
-	p.call(tb, "Load", Load{Range: Range{Prefix: prefix, Count: count}, Callers: callers}, &r)
+	p.call(tb, "Load", Load{Prefix: prefix, Count: count, Callers: callers}, &r)
 	return r
 }

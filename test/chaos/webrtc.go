@@ -158,7 +158,7 @@ func (r *rtcClients) publish(ctx context.Context, connection *webrtc.PeerConnect
 	}
 	r.sending.Go(func() {
 		for n := uint16(0); ctx.Err() == nil; n++ {
-			_ = track.WriteRTP(&rtp.Packet{Header: rtp.Header{Version: 2, SequenceNumber: n, Marker: true}, Payload: make([]byte, 1000)})
+			_ = track.WriteRTP(&rtp.Packet{Version: 2, SequenceNumber: n, Marker: true, Payload: make([]byte, 1000)})
 			wait(ctx, pace)
 		}
 	})

@@ -30,7 +30,7 @@ func certified(dir, node string) []string {
 // startCertified is startFleet for three peers with their files in dir.
 func startCertified(t *testing.T, dir string) *fleet {
 	t.Helper()
-	f := &fleet{Cluster: peertest.Cluster{Flags: []string{peertest.Patient(), "-encrypt", clusterKey}}}
+	f := &fleet{Flags: []string{peertest.Patient(), "-encrypt", clusterKey}}
 	f.peers = f.Found(t, []peertest.Options{{Env: certified(dir, "peer1")}, {Env: certified(dir, "peer2")}, {Env: certified(dir, "peer3")}})
 	return f
 }

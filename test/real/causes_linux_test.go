@@ -56,10 +56,10 @@ func causes() (all []cause) {
 	}
 	encrypted := setup{passphrase: testPassphrase}
 	return append(all,
-		cause{name: "slow-viewer-at-edge", verdict: "viewers-slow", by: rtmp, setup: setup{edge: true}, prepare: slowViewer(flv)},
+		cause{name: "slow-viewer-at-edge", verdict: "viewers-slow", by: rtmp, edge: true, prepare: slowViewer(flv)},
 		cause{name: "narrow-viewer-of-HLS", verdict: "viewers-slow", by: rtmp, prepare: narrowViewer(hls)},
 		cause{name: "lossy-link-encrypted", verdict: "encoder-network", by: srt, setup: encrypted, prepare: losePackets},
-		cause{name: "stalled-origin", verdict: "origin-slow", by: webRTC, setup: setup{local: true}, prepare: stallOrigin, hitsAll: true},
+		cause{name: "stalled-origin", verdict: "origin-slow", by: webRTC, local: true, prepare: stallOrigin, hitsAll: true},
 	)
 }
 

@@ -42,10 +42,10 @@ func (r *rack) showThrough(h *rackHost, path, row string, fail func(*rackHost)) 
 	t := r.t
 	clip := clips.Make(t, clips.Plain(), clipLength)
 	front := []server{{Ports: peertest.PortsAt(sharedHost{}), name: sharedAddress, kind: realorigin.SRS, path: path}}
-	bySRT := &encoder{client: client{servers: slices.Clone(front)}, protocol: srt, clip: clip} // SRS plays by SRT only what comes by SRT
+	bySRT := &encoder{servers: slices.Clone(front), protocol: srt, clip: clip} // SRS plays by SRT only what comes by SRT
 	bySRT.servers[0].path += "-srt"
 	s := &show{origin: realorigin.Program{Kind: realorigin.SRS}}
-	p := &performance{show: s, t: t, encoder: &encoder{client: client{servers: front}, protocol: rtmp, clip: clip}}
+	p := &performance{show: s, t: t, encoder: &encoder{servers: front, protocol: rtmp, clip: clip}}
 
 	ctx, cancel := context.WithCancel(t.Context())
 	ctx = withSeat(ctx, impatientHost{r.clients}, line{})
@@ -63,7 +63,7 @@ func (r *rack) showThrough(h *rackHost, path, row string, fail func(*rackHost)) 
 	time.Sleep(2 * clip.GOP)
 
 	for _, by := range []protocol{rtmp, flv, ts, hls, srt, webRTC} {
-		v := &viewer{client: client{servers: front}, protocol: by, place: atProxy, kind: clip.Kind}
+		v := &viewer{servers: front, protocol: by, place: atProxy, kind: clip.Kind}
 		if by == srt {
 			v.servers = bySRT.servers
 		}

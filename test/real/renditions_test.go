@@ -55,7 +55,7 @@ func (p *performance) castLadder(length time.Duration) {
 		}
 
 		clip := clips.Make(p.t, p.kind().Rung(n), length)
-		p.rungs = append(p.rungs, &encoder{client: client{servers: servers}, protocol: p.show.encoder, clip: clip})
+		p.rungs = append(p.rungs, &encoder{servers: servers, protocol: p.show.encoder, clip: clip})
 	}
 }
 

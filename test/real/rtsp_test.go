@@ -107,7 +107,7 @@ func (r rtspShow) setUp(t *testing.T, origin realorigin.Program) *rtspPerformanc
 
 	clip := clips.Make(t, s.kind(), clipLength)
 	p.startPeers(p.addOrigin("origin1") + p.addOrigin("origin2"))
-	p.encoder = &encoder{client: client{servers: p.startingAt(encodersPeer)}, protocol: rtmp, clip: clip}
+	p.encoder = &encoder{servers: p.startingAt(encodersPeer), protocol: rtmp, clip: clip}
 
 	return p
 }

@@ -194,7 +194,7 @@ func (p *performance) holdStreamAlone(ctx context.Context, kind clips.Kind) {
 	ctx, cancel := context.WithTimeout(ctx, longestHandshake)
 	defer cancel()
 
-	holder := viewer{client: client{servers: p.control.servers}, protocol: rtmp, place: atOrigin, kind: kind}
+	holder := viewer{servers: p.control.servers, protocol: rtmp, place: atOrigin, kind: kind}
 	holder.run(withSeat(ctx, p.hosts[aloneHost], line{}))
 }
 
@@ -203,10 +203,10 @@ func (p *performance) cast(clip *clips.Clip) {
 	alone := []server{{Ports: p.startOriginAt(p.t, p.hosts[aloneHost], aloneHost).Ports, name: "origin", kind: p.origin.Kind}}
 	alone[0].passphrase = p.passphrase
 	newViewer := func(by protocol, at place, servers []server) *viewer {
-		return &viewer{client: client{servers: servers}, protocol: by, place: at, kind: clip.Kind}
+		return &viewer{servers: servers, protocol: by, place: at, kind: clip.Kind}
 	}
-	p.encoder = &encoder{client: client{servers: p.startingAt(encodersPeer)}, protocol: p.show.encoder, clip: clip, soundStart: p.soundStart}
-	p.control = &encoder{client: client{servers: alone}, protocol: p.show.encoder, clip: clip, soundStart: p.soundStart}
+	p.encoder = &encoder{servers: p.startingAt(encodersPeer), protocol: p.show.encoder, clip: clip, soundStart: p.soundStart}
+	p.control = &encoder{servers: alone, protocol: p.show.encoder, clip: clip, soundStart: p.soundStart}
 	p.controls = make(map[protocol]*viewer)
 	for _, by := range p.show.viewers() {
 		p.controls[by] = newViewer(by, atOrigin, alone)

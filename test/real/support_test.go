@@ -178,7 +178,7 @@ func (s *site) tellsDotsApart(t *testing.T, want support) {
 
 // publish sends a clip until the test ends.
 func publish(t *testing.T, to server, by protocol, kind clips.Kind) *clips.Clip {
-	e := &encoder{client: client{servers: []server{to}}, protocol: by, clip: clips.Make(t, kind, clipLength)}
+	e := &encoder{servers: []server{to}, protocol: by, clip: clips.Make(t, kind, clipLength)}
 	var running sync.WaitGroup
 	running.Go(func() { e.run(t.Context()) })
 	t.Cleanup(running.Wait)

@@ -53,7 +53,7 @@ func (*studio) definitionsAt(id string) (definitions []control.Definition) {
 	inputs := []channel.Input{{Stream: channelNamed("main")}, {Stream: channelNamed("backup")}}
 	for _, name := range channelNames {
 		if name.Name != "local" || id <= "b" {
-			definitions = append(definitions, control.Definition{Spec: channel.Spec{Name: name, Inputs: inputs}, OnDemand: name.Name == "wanted"})
+			definitions = append(definitions, control.Definition{Name: name, Inputs: inputs, OnDemand: name.Name == "wanted"})
 		}
 	}
 	return definitions

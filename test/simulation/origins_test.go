@@ -54,11 +54,11 @@ func (o *origins) startAs(host, id string) {
 		pid++
 		former.die()
 	}
-	run := &origin{Origin: lb.Origin{
+	run := &origin{
 		ID: lb.OriginID(id), Incarnation: lb.Incarnation{Server: id, PID: strconv.Itoa(pid)}, IP: host, DeviceID: host,
 		Weight:    lb.DefaultWeight,
 		Endpoints: lb.Endpoints{RTMP: []string{host + ":1935"}},
-	}}
+	}
 	run.life, run.die = context.WithCancel(context.Background())
 	o.runs[host] = run
 }

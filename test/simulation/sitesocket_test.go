@@ -65,7 +65,7 @@ func (l line) DialForCheck(ctx context.Context, addr string) (net.Conn, error) {
 }
 
 func (line) Await(context.Context, lb.Origin) kind.Profile {
-	return kind.Profile{Dialect: kind.Dialect{MisnamesFiles: true}}
+	return kind.Profile{MisnamesFiles: true}
 }
 
 // serverID stands for a request to a server's API.

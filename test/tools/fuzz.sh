@@ -1,6 +1,5 @@
 #!/usr/bin/env bash
 # Runs every fuzz target for a fixed number of executions (default 500000x), and names those that fail.
-# A time limit can cause spurious failures before Go 1.27 (go.dev/issue/75804).
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 count=${1:-500000x}

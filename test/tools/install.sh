@@ -3,7 +3,7 @@
 # browser. Safe to run again, and quick when nothing is missing.
 # Debian packages are installed system-wide (as root or with sudo), Go programs,
 # MediaMTX, Valkey, Helm and actionlint into .tools/bin, the checkers of JavaScript into .tools/js.
-# Also downloads the Go modules of srsx and its tests.
+# Also downloads the Go modules of srsx and its tests. Node.js must be there already, because Debian's is too old.
 set -euo pipefail
 
 root=$(cd "$(dirname "$0")/../.." && pwd)
@@ -12,7 +12,6 @@ again=$root/test/tools/again.sh
 
 # Each line names a file to check for, then the package that provides it.
 # dri is software OpenGL, without which OBS does not start under Xvfb.
-# Debian's nodejs lacks npm. NodeSource's includes it, and conflicts with the package npm.
 parts='
 /usr/bin/ffmpeg                      ffmpeg
 /usr/bin/srt-live-transmit           srt-tools
@@ -31,8 +30,6 @@ parts='
 /usr/bin/patch                       patch
 /usr/bin/php                         php-cli
 /usr/bin/python3                     python3
-/usr/bin/node                        nodejs
-/usr/bin/npm                         npm
 /usr/bin/promtool                    prometheus
 /usr/bin/pgrep                       procps
 /usr/bin/buildah                     buildah

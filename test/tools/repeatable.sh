@@ -61,7 +61,7 @@ edit math/rand/v2/rand.go 'runtime_rand runtime.rand' 'runtime_rand runtime.bubb
 
 # The order of a map depends only on the fake time. So a cache that only the first bubble fills shifts no draw.
 edit runtime/rand.go 'func rand() uint64 {' 'func rand() uint64 { if b := getg().bubble; b != nil { return scramble(uint64(b.now)) }'
-edit runtime/alg.go 'bootstrapRand()' 'scramble(uint64(i + 1))'
+edit internal/runtime/maps/runtime_alg.go 'bootstrapRand()' '(uint64(i+1) * 0x9e3779b97f4a7c15)'
 
 # Neither real time nor earlier bubbles decide which goroutine runs next.
 edit runtime/proc.go 'const forcePreemptNS = ' 'const forcePreemptNS = 6000 * ' 'pp.schedtick%61 == 0' 'false'

@@ -24,7 +24,7 @@ import (
 
 // TestMain checks for leaked goroutines. memberlist's probes outlive Shutdown by seconds.
 func TestMain(m *testing.M) {
-	// Go 1.26's race detector crashes if two processors run timers of one synctest bubble at once
+	// Go's race detector can crash if two processors run timers of one synctest bubble at once
 	// (https://go.dev/issue/78156), and memberlist has many tickers. One processor still shows races.
 	runtime.GOMAXPROCS(1)
 	code := m.Run()

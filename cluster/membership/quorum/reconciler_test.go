@@ -95,7 +95,7 @@ func (g *group) start(id raft.ServerID) {
 	}
 	if len(g.rafts) == 0 { // need not wait for a heartbeat
 		transport.Connect(transport.LocalAddr(), transport)
-		now := &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}}
+		now := &raft.TimeoutNowRequest{ProtocolVersion: raft.ProtocolVersionMax}
 		if err := transport.TimeoutNow(id, transport.LocalAddr(), now, &raft.TimeoutNowResponse{}); err != nil {
 			g.t.Fatal(err)
 		}

@@ -245,7 +245,7 @@ func TestConnectionsToADepartedPeerAreReleased(t *testing.T) {
 	}{{false, 1}, {false, 1}, {true, 2}} {
 		from.stream.ReleaseDeparted(transport, func(string) bool { return step.hasLeft })
 
-		request := &raft.AppendEntriesRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}}
+		request := &raft.AppendEntriesRequest{ProtocolVersion: raft.ProtocolVersionMax}
 		err := transport.AppendEntries(raft.ServerID(to.id), raft.ServerAddress(to.id), request, &raft.AppendEntriesResponse{})
 		if err != nil || stream.dials != step.dials {
 			t.Fatalf("after hasLeft = %v: %d connections so far, %v; want %d", step.hasLeft, stream.dials, err, step.dials)

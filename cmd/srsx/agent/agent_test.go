@@ -13,10 +13,9 @@ import (
 	"srsx/test/kit/agenttest"
 	"srsx/test/kit/mediatest"
 	"srsx/test/kit/proxytest"
-	"srsx/test/kit/srttest"
 )
 
-func TestMain(m *testing.M) { proxytest.VerifyMain(m, srttest.LeftBehind()) }
+func TestMain(m *testing.M) { proxytest.VerifyMain(m) }
 
 // keepAliveClient has its own transport, because closing any httptest.Server closes the idle
 // connections of the default one.

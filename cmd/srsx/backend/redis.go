@@ -44,9 +44,7 @@ func (b *Backend) openRedis(ctx context.Context) error {
 	logging.Disable() // the Redis client would log every dial; redislog logs the outages
 	balancer := b.newReplicated(b.newEpoch())
 	node, err := redislog.Open(ctx, redislog.Config{
-		LogConfig: redislog.LogConfig{
-			Server: c.RedisServer, Fleet: c.ClusterName, ID: b.config.Dir.NodeID(), Log: b.config.Log,
-		},
+		Server: c.RedisServer, Fleet: c.ClusterName, ID: b.config.Dir.NodeID(), Log: b.config.Log,
 		Handler: redisHandler{balancer, b.config.Peers}, Self: b.redisPeer, Media: b.config.Answer, RosterFile: b.config.Dir.Path("redis-members"),
 	})
 	if err != nil {

@@ -341,7 +341,7 @@ func (v *visit) sendTS(at time.Duration, units [][]byte) {
 	}
 
 	for v.muxed.Len() > 0 {
-		v.send(sent{packet: packet{payloadType: 33, payload: v.muxed.Next(7 * 188)}, isVideo: true})
+		v.send(sent{payloadType: 33, payload: v.muxed.Next(7 * 188), isVideo: true})
 	}
 }
 

@@ -56,7 +56,7 @@ func TestViewersAndOperatorsWaitLongerForASlowCamera(t *testing.T) {
 			})
 			defer controller.Close()
 
-			controller.Configure([]control.Definition{{Spec: channel.Spec{Name: name}, OnDemand: true}})
+			controller.Configure([]control.Definition{{Name: name, OnDemand: true}})
 			go controller.Run(t.Context(), func(ctx context.Context, _ channel.Spec) control.Runner {
 				return slowRunner{ctx: ctx, at: time.Now().Add(time.Duration(c.needs) * time.Second), isComing: c.isComing}
 			})

@@ -110,7 +110,7 @@ func (r *request) lookUpSegment() lookup {
 	}
 
 	_, control := res.lifetime()
-	e := &entry{reply: reply{status: http.StatusOK, show: show.Show{ID: res.hint.Show}}, stream: res.stream, created: kept.Created}
+	e := &entry{status: http.StatusOK, show: show.Show{ID: res.hint.Show}, stream: res.stream, created: kept.Created}
 	e.setHeader(slices.Clone(kept.Header), path.Ext(res.file.Path))
 	e.header.Add("Cache-Control", control)
 	e.header.Add("Accept-Ranges", "bytes")

@@ -41,7 +41,7 @@ func TestSegmentsInheritKeysAndRanges(t *testing.T) {
 	)
 	got := m3u8.Parse(first + "a\n" + second + "b\n" + last)
 	want := m3u8.Media{
-		Summary: m3u8.Summary{Target: 2 * time.Second, Longest: 2 * time.Second, First: 7, Next: m3u8.Position{Segment: 9, Part: 1}},
+		Target: 2 * time.Second, Longest: 2 * time.Second, First: 7, Next: m3u8.Position{Segment: 9, Part: 1},
 		Segments: []m3u8.Segment{
 			{Sequence: 7, Tags: first, URI: "a", End: len(first) + 2, Range: "#EXT-X-BYTERANGE:5@1", Key: key, IV: 7},
 			{

@@ -73,7 +73,7 @@ func (opusEncoder) Encode(units [][]byte) ([]*rtp.Packet, error) {
 		return nil, errors.New("the frame of Opus is too long")
 	}
 
-	return []*rtp.Packet{{Header: rtp.Header{Version: 2}, Payload: units[0]}}, nil
+	return []*rtp.Packet{{Version: 2, Payload: units[0]}}, nil
 }
 
 func g711Payload(f codec.Format, name string, monoType uint8) payload {

@@ -152,8 +152,8 @@ func (o origin) feed(tb testing.TB, s show, connect, end int) []arrival {
 		return s.mux(tb, feed)
 	}
 	return slices.Insert(feed, 0,
-		arrival{Message: Message{Type: Video, Data: []byte{0x17, 0, 0, 0, 0, 1}}, wall: connect},
-		arrival{Message: Message{Type: Audio, Data: []byte{0xaf, 0, 0x12, 0x10}}, wall: connect})
+		arrival{Type: Video, Data: []byte{0x17, 0, 0, 0, 0, 1}, wall: connect},
+		arrival{Type: Audio, Data: []byte{0xaf, 0, 0x12, 0x10}, wall: connect})
 }
 
 // jitter rewrites timestamps as SRS does for each player: data is at zero, the clock starts near
@@ -178,9 +178,9 @@ func (s show) mux(tb testing.TB, feed []arrival) []arrival {
 	tb.Helper()
 	var b bytes.Buffer
 	video := &mpegts.Track{PID: 256, Codec: &codecs.H264{}}
-	audio := &mpegts.Track{PID: 257, Codec: &codecs.MPEG4Audio{Config: mpeg4audio.AudioSpecificConfig{
+	audio := &mpegts.Track{PID: 257, Codec: &codecs.MPEG4Audio{
 		Type: mpeg4audio.ObjectTypeAACLC, SampleRate: 44100, ChannelConfig: 2,
-	}}}
+	}}
 	w := &mpegts.Writer{W: &b, Tracks: []*mpegts.Track{video, audio}}
 	if s.picture == absent {
 		w.Tracks = w.Tracks[1:]

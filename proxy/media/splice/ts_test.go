@@ -19,9 +19,9 @@ func muxTS(tb testing.TB, from int64, pictures int) []byte {
 	tb.Helper()
 	var b bytes.Buffer
 	video := &mpegts.Track{Codec: &codecs.H264{}}
-	audio := &mpegts.Track{Codec: &codecs.MPEG4Audio{Config: mpeg4audio.AudioSpecificConfig{
+	audio := &mpegts.Track{Codec: &codecs.MPEG4Audio{
 		Type: mpeg4audio.ObjectTypeAACLC, SampleRate: 44100, ChannelConfig: 2,
-	}}}
+	}}
 	w := &mpegts.Writer{W: &b, Tracks: []*mpegts.Track{video, audio}}
 	if err := w.Initialize(); err != nil {
 		tb.Fatal(err)

@@ -3,6 +3,7 @@ package registration
 import (
 	"cmp"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"net"
@@ -66,14 +67,16 @@ func Printable(text string) string {
 // stringOrNumber is a string that some scripts send as a number.
 type stringOrNumber string
 
-// UnmarshalJSON takes a string or a number.
-func (t *stringOrNumber) UnmarshalJSON(b []byte) error {
-	var n json.Number
-	if err := json.Unmarshal(b, &n); err == nil && len(b) > 0 && b[0] != '"' {
-		*t = stringOrNumber(n.String())
-		return nil
+// UnmarshalJSONFrom takes a number. It leaves other values to the decoder, whose errors name the field.
+func (t *stringOrNumber) UnmarshalJSONFrom(decoder *jsontext.Decoder) error {
+	if decoder.PeekKind() != jsontext.KindNumber {
+		return errors.ErrUnsupported
 	}
-	return json.Unmarshal(b, (*string)(t))
+
+	number, err := decoder.ReadValue()
+	*t = stringOrNumber(number)
+
+	return err
 }
 
 // loadReport is SRS's optional load report. Its format varies by version.

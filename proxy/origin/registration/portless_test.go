@@ -29,7 +29,7 @@ type host struct {
 const hostIP = "192.0.2.5"
 
 func oldSRS(server, service string) kind.Profile {
-	return kind.Profile{Kind: srs.Kind{}, Identity: kind.Identity{Version: kind.Version{5, 0, 213}, Server: server, Service: service, PID: "1"}}
+	return kind.Profile{Kind: srs.Kind{}, Version: kind.Version{5, 0, 213}, Server: server, Service: service, PID: "1"}
 }
 
 func newHost(t *testing.T, overrides map[string]registration.Override, ports map[string]kind.Profile) *host {
@@ -61,7 +61,7 @@ func (h *host) beat(t *testing.T, device string) string {
 
 func TestAHeartbeatWithoutPortsIsCompleted(t *testing.T) {
 	a := oldSRS("vid-a", "run1")
-	locked := kind.Profile{Kind: srs.Kind{}, Identity: kind.Identity{Version: a.Version}} // its API answers 401
+	locked := kind.Profile{Kind: srs.Kind{}, Version: a.Version} // its API answers 401
 	own := map[string]registration.Override{"d": {Ports: registration.Ports{RTMP: new(uint16(1936)), API: new(uint16(1986)), SRT: new(uint16)}}}
 	for name, c := range map[string]struct {
 		overrides map[string]registration.Override

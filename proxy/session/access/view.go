@@ -101,7 +101,7 @@ func (v View) demandOf(s lb.Stream, publish bool, network netip.Prefix) demand {
 	list := v.policy.of(publish)
 	d := demand{rule: list.find(s, func(r *rule) bool { return r.coversNetwork(network) })}
 	if d.rule == nil {
-		d.rule = &rule{Rule: Rule{Deny: len(list.rules) > 0}}
+		d.rule = &rule{Deny: len(list.rules) > 0}
 	}
 
 	_, isChannel := v.Channels[s]

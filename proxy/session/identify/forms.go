@@ -39,7 +39,7 @@ func (t *Target) addCuts(s lb.Stream) {
 		if form, ok := streamAt(s.VHost, s.App+"/"+s.Name); ok {
 			t.add(form)
 		}
-		s.Name, _, hasDot = cutLast(s.Name, ".")
+		s.Name, _, hasDot = strings.CutLast(s.Name, ".")
 	}
 }
 

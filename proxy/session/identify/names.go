@@ -93,7 +93,7 @@ func splitTcURL(tcURL string) (host, rest string) {
 	}
 	host = after[:end]
 	rest = after[end:]
-	if _, behind, ok := cutLast(host, "@"); ok {
+	if _, behind, ok := strings.CutLast(host, "@"); ok {
 		host = behind
 	}
 	return host, rest
@@ -143,13 +143,6 @@ func hasNeedlessEscape(text string) bool {
 // canonicalHost normalizes a host for comparison: DNS ignores case and a final dot.
 func canonicalHost(host string) string {
 	return strings.ToLower(strings.TrimSuffix(urltext.BareHost(host), "."))
-}
-
-func cutLast(text, sep string) (before, after string, found bool) {
-	if i := strings.LastIndex(text, sep); i >= 0 {
-		return text[:i], text[i+len(sep):], true
-	}
-	return text, "", false
 }
 
 func hasControl(text string) bool {

@@ -2,6 +2,7 @@ package identify
 
 import (
 	"slices"
+	"strings"
 
 	"srsx/lb"
 	"srsx/proxy"
@@ -32,7 +33,7 @@ func OtherNames(r proxy.Request) (names []lb.Stream) {
 		}
 	}
 	written := r.AsWritten()
-	_, last, hasSlash := cutLast(r.Query, "/")
+	_, last, hasSlash := strings.CutLast(r.Query, "/")
 	last, _ = splitQuery(last)
 	if written == r.Stream && len(r.Aliases) == 0 && !hasSlash && isSimple(written) {
 		return nil
@@ -54,7 +55,7 @@ func OtherNames(r proxy.Request) (names []lb.Stream) {
 }
 
 func stem(name string) string {
-	name, _, _ = cutLast(name, ".")
+	name, _, _ = strings.CutLast(name, ".")
 	return name
 }
 

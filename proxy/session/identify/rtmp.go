@@ -67,7 +67,7 @@ func (v VHosts) readAppAndName(host, writtenApp, writtenName string) (Target, er
 		return Target{}, fmt.Errorf("%w: no name after the app", proxy.ErrStreamName)
 	case lacksName && !isAppOnly:
 		var own string
-		appQuery, name, _ = cutLast(appQuery, "/") // rtmp://host/app?k=v/name
+		appQuery, name, _ = strings.CutLast(appQuery, "/") // rtmp://host/app?k=v/name
 		name, own = splitQuery(name)
 		nameQuery = joinQuery(nameQuery, own)
 	}
@@ -157,7 +157,7 @@ func checkTcURL(tcURL string) error {
 	}
 	scheme, rest, found := strings.Cut(tcURL, "://")
 	end := strings.IndexAny(rest+"/", "/?#")
-	user, _, _ := cutLast(rest[:end], "@")
+	user, _, _ := strings.CutLast(rest[:end], "@")
 	isOddUser := strings.Contains(rest[:end], "@") && (strings.Contains(user, "@") || strings.Contains(user, lb.DefaultVHost))
 	startsPath := strings.HasPrefix(rest[end:]+"/", "/")
 	if !found || !isMadeOf(scheme, "", onlyASCII) || isOddUser || !startsPath || strings.Contains(rest[:end], urltext.DottedVHost) {
@@ -179,7 +179,7 @@ func (a StreamURL) read(v VHosts) (Target, error) {
 	written, writtenQuery := splitQuery(rest)
 	path := written
 	query := writtenQuery
-	before, last, hasSlash := cutLast(query, "/")
+	before, last, hasSlash := strings.CutLast(query, "/")
 	if hasSlash && !strings.Contains(strings.Trim(path, "/"), "/") {
 		name, own := splitQuery(last) // webrtc://host/app?k=v/name
 		path += "/" + name

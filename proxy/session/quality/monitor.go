@@ -337,7 +337,7 @@ func (m *Monitor) readSource(s *stream, at moment) {
 	}
 	for _, r := range m.readings(s.entry, at) {
 		if s.source == nil {
-			s.source = &source{entry: s.entry, traits: traits{isPull: !s.isPublished()}}
+			s.source = &source{entry: s.entry, isPull: !s.isPublished()}
 		}
 		if s.isPublished() {
 			origin := s.entry.Origin()

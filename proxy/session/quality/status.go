@@ -38,7 +38,7 @@ func (s *status) update(f Finding, now time.Time) (changed bool) {
 	s.certain = false
 
 	if s.Verdict == "" {
-		*s = status{Finding: Finding{Verdict: OK}, since: now.Unix()}
+		*s = status{Verdict: OK, since: now.Unix()}
 	}
 	if rank(f.Verdict) != s.latest {
 		s.latest = rank(f.Verdict)

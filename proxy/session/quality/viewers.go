@@ -188,7 +188,7 @@ func audienceOf(viewers []*sessions.Entry, peer string) (groups []Audience, wors
 func describeViewer(e *sessions.Entry, peer string) Viewer {
 	t := &e.Meter().Trend
 	v := Viewer{
-		Leg: Leg{Name: e.Request.Client.String()}, ID: strconv.FormatUint(e.ID, 10), Peer: peer, Protocol: string(e.Request.Kind),
+		Name: e.Request.Client.String(), ID: strconv.FormatUint(e.ID, 10), Peer: peer, Protocol: string(e.Request.Kind),
 		Behind: t.IsBehind, BitRate: int64(8 * t.Rate),
 	}
 	if t.Readings > 1 {

@@ -23,7 +23,7 @@ type (
 )
 
 func origin(id lb.OriginID) recovery.Origin {
-	return recovery.Origin{Origin: lb.Origin{ID: id, Endpoints: lb.Endpoints{RTMP: []string{string(id)}}}, Role: proxy.Live, IsKnown: true, IsUp: true}
+	return recovery.Origin{ID: id, Endpoints: lb.Endpoints{RTMP: []string{string(id)}}, Role: proxy.Live, IsKnown: true, IsUp: true}
 }
 
 func newWorld(state recovery.State) *world {

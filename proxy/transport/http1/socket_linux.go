@@ -182,7 +182,7 @@ func getPipe() (*pipe, error) {
 		return nil, err
 	}
 	_, _ = unix.FcntlInt(uintptr(fds[1]), unix.F_SETPIPE_SZ, pipeSize)
-	p := &pipe{pipeEnds: pipeEnds{read: fds[0], write: fds[1]}}
+	p := &pipe{read: fds[0], write: fds[1]}
 	p.cleanup = runtime.AddCleanup(p, pipeEnds.close, p.pipeEnds)
 	return p, nil
 }

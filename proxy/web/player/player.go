@@ -1,5 +1,5 @@
 // Package player embeds the player page that -http serves when no folder is configured. It includes
-// mpegts.js 1.8.2 and hls.js 1.7.4 (both Apache 2.0) with their licences.
+// mpegts.js 1.8.2 and hls.js 1.7.5 (both Apache 2.0) with their licences.
 package player
 
 import (

@@ -54,7 +54,7 @@ func (s *source) packets(kind byte) [][]byte {
 			payload[0] = 0x10 // starts a frame
 		}
 		b, err := (&rtp.Packet{
-			Header:  rtp.Header{Version: 2, PayloadType: vp8, SequenceNumber: s.sequence, Timestamp: s.stamp, SSRC: 99, Marker: i == perFrame+s.extra-1},
+			Version: 2, PayloadType: vp8, SequenceNumber: s.sequence, Timestamp: s.stamp, SSRC: 99, Marker: i == perFrame+s.extra-1,
 			Payload: payload,
 		}).Marshal()
 		if err != nil {

@@ -121,7 +121,7 @@ func (e *encoder) sendPicture() {
 
 func (e *encoder) emit(payloadType uint8, source, stamp uint32, head []byte) {
 	p := &rtp.Packet{
-		Header:  rtp.Header{Version: 2, PayloadType: payloadType, SSRC: source, SequenceNumber: e.sequences[source], Timestamp: stamp},
+		Version: 2, PayloadType: payloadType, SSRC: source, SequenceNumber: e.sequences[source], Timestamp: stamp,
 		Payload: binary.BigEndian.AppendUint32(head, e.ticks),
 	}
 	e.sequences[source]++

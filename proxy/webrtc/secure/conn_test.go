@@ -138,7 +138,7 @@ func TestSourcesAreBounded(t *testing.T) {
 		sides := shakeHands(t, identity, [2]string{identity.Fingerprint, identity.Fingerprint}, intact)
 
 		isRead := func(source uint32) bool {
-			plain, _ := (&rtp.Packet{Header: rtp.Header{Version: 2, SSRC: source}}).Marshal()
+			plain, _ := (&rtp.Packet{Version: 2, SSRC: source}).Marshal()
 			sealed, _ := sides[0].keys.Out.EncryptRTP(nil, plain, nil)
 			report := sides[0].keys.EncryptRTCP(&rtcp.ReceiverReport{SSRC: source})
 

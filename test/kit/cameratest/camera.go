@@ -94,7 +94,7 @@ func Start(tb testing.TB, config Config) *Camera {
 func (c *Config) complete(tb testing.TB) {
 	if c.Clip == nil {
 		units := [][]byte{{0x67, 0x42, 0xc0, 0x0b, 0xda, 0x0a, 0x37, 0xe4, 0xc0}, {0x68, 0xce, 0x0f, 0xc8}, {0x65, 0x88, 0x84}}
-		c.Clip = &clips.Clip{Kind: clips.Kind{GOP: clips.PictureTime}, Frames: []clips.Frame{{Track: clips.Picture, Units: units}}}
+		c.Clip = &clips.Clip{GOP: clips.PictureTime, Frames: []clips.Frame{{Track: clips.Picture, Units: units}}}
 	}
 	if c.Clip.HEVC {
 		c.Video = &format.H265{PayloadTyp: videoType}

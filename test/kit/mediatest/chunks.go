@@ -155,7 +155,7 @@ func (c *ChunkReader) chunk() (*partial, error) {
 	}
 	p := c.streams[csid]
 	if p == nil {
-		p = &partial{Message: Message{CSID: csid}}
+		p = &partial{CSID: csid}
 		c.streams[csid] = p
 	}
 	if err := c.header(p, first>>6); err != nil {

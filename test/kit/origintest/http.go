@@ -95,12 +95,12 @@ func splitPath(p string) (key, ext string) {
 
 // segmentOf reads live/a-12 as segment 12 of live/a.
 func segmentOf(key string) (stream string, n int, ok bool) {
-	i := strings.LastIndexByte(key, '-')
-	if i < 0 {
+	stream, number, found := strings.CutLast(key, "-")
+	if !found {
 		return "", 0, false
 	}
-	n, err := strconv.Atoi(key[i+1:])
-	return key[:i], n, err == nil
+	n, err := strconv.Atoi(number)
+	return stream, n, err == nil
 }
 
 const flvType = "video/x-flv"

@@ -12,22 +12,20 @@ import (
 // VerifyMain runs a package's tests and fails if they leak goroutines. It waits longer than goleak
 // does, because event loops outlive their last session for a while. A recovered panic fails the
 // tests too, unless [ExpectPanics] has announced it.
-func VerifyMain(m *testing.M, options ...goleak.Option) {
+func VerifyMain(m *testing.M) {
 	StayOnLoopback()
 	crashOnPanics()
 	waittest.WaitTogether()
-	goleak.VerifyTestMain(settlingMain{m, options}, options...)
+	goleak.VerifyTestMain(settlingMain{m})
 }
 
 type settlingMain struct {
 	*testing.M
-
-	options []goleak.Option
 }
 
 // Run implements goleak.TestingM.
 func (p settlingMain) Run() int {
 	code := p.M.Run()
-	waittest.Poll(10*time.Second, func() bool { return goleak.Find(p.options...) == nil }) // goleak reports what is left
+	waittest.Poll(10*time.Second, func() bool { return goleak.Find() == nil }) // goleak reports what is left
 	return code
 }

@@ -193,11 +193,11 @@ func secret(bytes int) string {
 }
 
 func cutLast(text, sep string) (before, after string) {
-	at := strings.LastIndex(text, sep)
-	if at < 0 {
+	before, after, found := strings.CutLast(text, sep)
+	if !found {
 		return "", text
 	}
-	return text[:at], text[at+len(sep):]
+	return before, after
 }
 
 // attribute returns the first value of an attribute of SDP.

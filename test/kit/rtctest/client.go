@@ -194,7 +194,7 @@ func (c *Client) send(ctx context.Context, track *webrtc.TrackLocalStaticRTP) {
 		binary.BigEndian.PutUint64(payload[atNumber:], n)
 		binary.BigEndian.PutUint64(payload[atTime:], uint64(time.Now().UnixNano()))
 		_ = track.WriteRTP(&rtp.Packet{
-			Header:  rtp.Header{Version: 2, SequenceNumber: uint16(n), Timestamp: uint32(n / packets * uint64(90*every/time.Millisecond)), Marker: (n+1)%packets == 0},
+			Version: 2, SequenceNumber: uint16(n), Timestamp: uint32(n / packets * uint64(90*every/time.Millisecond)), Marker: (n+1)%packets == 0,
 			Payload: payload,
 		})
 	}

@@ -10,16 +10,9 @@ import (
 	"time"
 
 	gosrt "github.com/datarhei/gosrt"
-	"go.uber.org/goleak"
 
 	"srsx/test/kit/waittest"
 )
-
-// LeftBehind ignores a goroutine that gosrt 0.11 sometimes leaks in Close. A connection that was
-// never closed leaks another one, which is still reported.
-func LeftBehind() goleak.Option {
-	return goleak.IgnoreAnyFunction("github.com/datarhei/gosrt.Dial.func1")
-}
 
 // Latency suits a network without loss.
 const Latency = time.Second

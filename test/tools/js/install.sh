@@ -10,12 +10,12 @@ stamp=$target/node_modules/.installed
 
 cat "$here"/package{,-lock}.json | cmp -s - "$stamp" && exit
 if ! command -v npm >/dev/null; then
-    echo "npm is missing: run make deps, or install Node.js 18.18 or later with npm" >&2
+    echo "npm is missing: install Node.js 26 or later" >&2
     exit 1
 fi
 echo "installing ESLint, TypeScript, Redocly, axe-core and Shaka Player"
 mkdir -p "$target"
 cp "$here"/package{,-lock}.json "$target"
 cd "$target"
-"$here/../again.sh" npm ci --include=dev --ignore-scripts --no-audit --no-fund
+"$here/../again.sh" npm ci --engine-strict --include=dev --ignore-scripts --no-audit --no-fund
 cat package{,-lock}.json >"$stamp"

@@ -1,7 +1,7 @@
 // The ACME server pebble for the tests, built by test/tools/install.sh.
 module srsx/test/tools/pebble
 
-go 1.26.0
+go 1.27.0
 
 require github.com/letsencrypt/pebble/v2 v2.10.3
 

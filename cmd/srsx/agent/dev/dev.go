@@ -58,5 +58,5 @@ func HasChannel(started, c *config.Config) bool {
 func Channel() control.Definition {
 	live := func(name string) lb.Stream { return lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: name} }
 	inputs := []channel.Input{{Stream: live("mine")}, {Stream: live("demo")}}
-	return control.Definition{OnDemand: true, Spec: channel.Spec{Name: live("channel"), Inputs: inputs}}
+	return control.Definition{OnDemand: true, Name: live("channel"), Inputs: inputs}
 }

@@ -251,7 +251,7 @@ func TestViewersBeyondTheLimitShareSessions(t *testing.T) {
 	defer v.Close()
 	o := &fakeOpener{}
 	for id := range uint64(maxViewersPerAddress + 10) {
-		_, err := v.enter(t.Context(), anyKey, Visitor{Marks: Marks{ID: id}, MayOpen: true}, alwaysUsable, o.open)
+		_, err := v.enter(t.Context(), anyKey, Visitor{ID: id, MayOpen: true}, alwaysUsable, o.open)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -20,7 +20,7 @@ func (r *Viewer) visitor() Visitor {
 	isEntry := r.IsPlaylist && !r.Hinted
 	canBeAdmitted := isEntry || r.Hint.Fresh || !r.HasGuard
 	if r.IsFromPeer() { // one session for its pull, which no viewer on its host shares
-		return Visitor{Marks: Marks{Agent: uint32(hash(hop.Header))}, MayOpen: r.IsPlaylist && canBeAdmitted}
+		return Visitor{Agent: uint32(hash(hop.Header)), MayOpen: r.IsPlaylist && canBeAdmitted}
 	}
 
 	marks := Marks{

@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/bluenviron/mediacommon/v2/pkg/codecs/mpeg4audio"
 	"github.com/bluenviron/mediacommon/v2/pkg/formats/mpegts"
 	"github.com/bluenviron/mediacommon/v2/pkg/formats/mpegts/codecs"
 
@@ -46,7 +45,7 @@ func (o origin) segments(tb testing.TB) (all []continuity.Recorded) {
 	var b bytes.Buffer
 	var sound [][]byte
 	picture := &mpegts.Track{Codec: &codecs.H264{}}
-	aac := &mpegts.Track{Codec: &codecs.MPEG4Audio{Config: mpeg4audio.AudioSpecificConfig{Type: 2, SampleRate: 32000, ChannelConfig: 2}}}
+	aac := &mpegts.Track{Codec: &codecs.MPEG4Audio{Type: 2, SampleRate: 32000, ChannelConfig: 2}}
 	for i, from := range o.cuts[:len(o.cuts)-1] {
 		w := &mpegts.Writer{W: &b, Tracks: []*mpegts.Track{picture, aac}}
 		if o.soundOnly {

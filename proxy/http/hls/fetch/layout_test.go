@@ -27,9 +27,9 @@ func (layouts) Fleet() kind.Fleet { return kind.Fleet{} }
 
 func (l layouts) Of(o lb.Origin) kind.Profile {
 	if o.ID == "upstream" {
-		return kind.Profile{Known: true, Dialect: kind.Dialect{Playlists: kind.Either}}
+		return kind.Profile{Known: true, Playlists: kind.Either}
 	}
-	return kind.Profile{Known: true, Dialect: kind.Dialect{Playlists: l(o), OnePartPaths: l(o) == kind.InFolder}}
+	return kind.Profile{Known: true, Playlists: l(o), OnePartPaths: l(o) == kind.InFolder}
 }
 
 func playlistAt(file string) http.HandlerFunc {

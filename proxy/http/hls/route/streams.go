@@ -116,11 +116,11 @@ func (s *Streams) streamOfSegment(named lb.Stream) (lb.Stream, bool) {
 
 // folderOf turns live/cam/index into live/cam.
 func folderOf(named lb.Stream) (lb.Stream, bool) {
-	at := strings.LastIndexByte(named.App, '/')
-	if at <= 0 {
+	app, name, found := strings.CutLast(named.App, "/")
+	if !found || app == "" {
 		return lb.Stream{}, false
 	}
-	return lb.Stream{VHost: named.VHost, App: named.App[:at], Name: named.App[at+1:]}, true
+	return lb.Stream{VHost: named.VHost, App: app, Name: name}, true
 }
 
 // IsPlaced reports whether a stream has an origin.
@@ -138,7 +138,7 @@ func (s *Streams) IsPublished(stream lb.Stream) bool {
 // ProfileOf returns the profile of an origin, or of a peer of the cluster that stands for one.
 func (s *Streams) ProfileOf(o lb.Origin) kind.Profile {
 	if _, isOrigin := s.Finder.Origin(o.ID); !isOrigin {
-		return kind.Profile{Dialect: kind.Dialect{Playlists: kind.Either}}
+		return kind.Profile{Playlists: kind.Either}
 	}
 	return s.VHosts.OriginProfile(o)
 }
