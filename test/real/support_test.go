@@ -77,6 +77,10 @@ func columnOf(p realorigin.Program) string {
 		return "MediaMTX"
 	case p.Kind == realorigin.Nginx:
 		return "nginx-rtmp"
+	case p.IsAtLeast("8.0.83"):
+		return "SRS 8.0.99"
+	case p.IsAtLeast("7.0.150", "8.0.2"):
+		return "SRS 7.0.225"
 	case p.IsAtLeast("7.0.109"):
 		return "SRS 7.0.128"
 	case p.IsAtLeast("7.0.0"):

@@ -97,7 +97,6 @@ func startImitation(t *testing.T, s setup) subject {
 // srsConfig has short delays, but is otherwise the usual configuration of an origin.
 const srsConfig = `
 listen {rtmp}; max_connections %d; daemon off; pid {dir}/srs.pid; srs_log_tank console; ff_log_dir {dir};
-query_latest_version off;
 http_server { enabled on; listen {http}; dir {html}; }
 http_api { enabled on; listen {api}; }
 %s
@@ -125,6 +124,9 @@ func startSRS(t *testing.T, program realorigin.Program, s setup) subject {
 		gopCache = "off"
 	}
 	config := fmt.Sprintf(srsConfig, cmp.Or(s.imitation.MaxConnections, 100), heartbeat, gopCache, cmp.Or(s.vhost, srsFLV+"\n"+srsHLS))
+	if !o.since("5.0.0") { // SRS 4 would call its makers' server, and SRS 8 refuses the directive
+		config += "query_latest_version off;\n"
+	}
 	srs := realorigin.Start(t, program, config)
 	o.rtmp = srs.RTMP
 	o.http = srs.HTTP

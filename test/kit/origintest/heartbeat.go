@@ -88,7 +88,7 @@ func (o *Origin) beat(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
-	target, _, _ := strings.Cut(o.config.Register, "?") // SRS drops the query
+	target, _, _ := strings.Cut(o.config.Register, "?") // SRS before 7.0.168 drops the query
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, target, bytes.NewReader(body))
 	if err != nil {
 		return err

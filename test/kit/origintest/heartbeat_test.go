@@ -68,7 +68,11 @@ func (o subject) nextBeat(t *testing.T) beat {
 func TestHeartbeatRequest(t *testing.T) {
 	contract(t, registering, func(t *testing.T, o subject) {
 		first := o.nextBeat(t)
-		equal(t, "request, without the query", first.line, "POST /api/v1/srs/register")
+		want := "POST /api/v1/srs/register"
+		if o.since("7.0.168", "8.0.61") { // earlier versions drop the query
+			want += "?token=x"
+		}
+		equal(t, "request", first.line, want)
 		equal(t, "Content-Type", first.contentType, "application/json")
 		if o.nextBeat(t).remote == first.remote {
 			t.Error("two heartbeats share a connection")

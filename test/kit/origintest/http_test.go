@@ -45,9 +45,9 @@ func (p *pending) wait(t *testing.T) response {
 	return p.response
 }
 
-// holdsEarlyViewers reports whether an FLV viewer may come before the publisher. That has changed
-// after 7.0.18, in a version that the changelog does not name.
-func (o subject) holdsEarlyViewers() bool { return !o.since("7.0.128") }
+// holdsEarlyViewers reports whether an FLV viewer may come before the publisher. That broke
+// after 7.0.18, in a version that the changelog does not name, and was mended later.
+func (o subject) holdsEarlyViewers() bool { return !o.since("7.0.128") || o.since("7.0.150", "8.0.2") }
 
 // awaitFile waits until the origin serves a file.
 func (o subject) awaitFile(t *testing.T, path string) response {
@@ -152,11 +152,27 @@ func TestFLVEndsWithThePublisher(t *testing.T) {
 		e.send(t, 10)
 		r := get(t, o.http+"/live/cam.flv")
 		e.Close()
+		if o.since("8.0.84") {
+			requireNextPublisher(t, o, r)
+			return
+		}
+
 		_, err := io.Copy(io.Discard, r.body)
 		if !errors.Is(err, io.ErrUnexpectedEOF) {
 			t.Errorf("the body ended with %v; want it aborted", err)
 		}
 	})
+}
+
+// requireNextPublisher checks that a viewer of ten frames goes on with the next publisher of the stream.
+func requireNextPublisher(t *testing.T, o subject, viewer response) {
+	waittest.Eventually(t, "the publisher has left", func() bool { return o.awaitListed(t).at("publish.active") == false })
+	o.publish(t, "cam").send(t, 20)
+
+	body := viewer.flv(t)
+	for number := 0; number < 10; {
+		number, _ = nextFrame(t, body.Next)
+	}
 }
 
 func TestTypesOfOtherLiveBodies(t *testing.T) {
@@ -188,7 +204,7 @@ func TestHLSLeadsFromMasterToSegment(t *testing.T) {
 		master := o.awaitFile(t, "/live/cam.m3u8?token=p4")
 		equal(t, "Content-Type", master.header.Get("Content-Type"), "application/vnd.apple.mpegurl")
 		text := master.text(t)
-		viewer := match(t, text, `hls_ctx=(\w{8})&`)
+		viewer := match(t, text, `hls_ctx=(\w{8}|\w{16})&`)
 		equal(t, "master", text, o.master("/live/cam.m3u8?hls_ctx="+viewer+"&token=p4"))
 
 		media := get(t, o.http+"/live/cam.m3u8?hls_ctx="+viewer+"&token=p4").text(t)

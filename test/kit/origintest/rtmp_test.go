@@ -145,6 +145,11 @@ func TestDeniedPlayerGetsStartAndNoMedia(t *testing.T) {
 	}
 	contract(t, s, func(t *testing.T, o subject) {
 		o.publish(t, "cam").send(t, 5)
+		if o.since("7.0.205", "8.0.34") { // these versions ask the hook before they answer
+			requireClosed(t, o.dial(t).Play("cam"))
+			return
+		}
+
 		_, _, err := o.play(t, "cam").NextFrame()
 		requireClosed(t, err)
 	})
