@@ -144,7 +144,7 @@ func TestChartTakesTheUsualValues(t *testing.T) {
 			"podAnnotations":    pod.Annotations["note"] == "a" && len(pod.Annotations) > 1,
 			"extraEnv":          slices.Contains(container.Env, corev1.EnvVar{Name: "OWN"}),
 			"extraVolumes":      slices.Contains(spec.Volumes, corev1.Volume{Name: "own"}),
-			"extraVolumeMounts": slices.Contains(container.VolumeMounts, corev1.VolumeMount{Name: "own"}),
+			"extraVolumeMounts": slices.ContainsFunc(container.VolumeMounts, func(m corev1.VolumeMount) bool { return m.Name == "own" }),
 			"apiToken":          hasToken == (name == "tv"),
 			"tag":               name == "tv-srs" || container.Image == "srsx:20270102",
 		} {
