@@ -88,17 +88,19 @@ func TestConnectedEncoderEndsWithItsShow(t *testing.T) {
 			time.Second, func(h theatre) { h.shows.Claim(h.t.Context(), stream, "another") }, proxy.ErrNextShow,
 		},
 	} {
-		synctest.Test(t, func(t *testing.T) {
-			h := openTheatre(t, newStore(t))
-			encoder, _ := h.perform("token=anna")
-			time.Sleep(c.onAir)
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				h := openTheatre(t, newStore(t))
+				encoder, _ := h.perform("token=anna")
+				time.Sleep(c.onAir)
 
-			h.shows.Begin(t.Context(), stream, "another")
-			c.next(h)
-			time.Sleep(time.Minute)
+				h.shows.Begin(t.Context(), stream, "another")
+				c.next(h)
+				time.Sleep(time.Minute)
 
-			requireErr(t, name, context.Cause(encoder.Context()), c.want)
-			requireErr(t, name+", a further connection", encoder.ConfirmShow(t.Context()), c.want)
+				requireErr(t, name, context.Cause(encoder.Context()), c.want)
+				requireErr(t, name+", a further connection", encoder.ConfirmShow(t.Context()), c.want)
+			})
 		})
 	}
 }
