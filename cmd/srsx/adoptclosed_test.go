@@ -17,6 +17,8 @@ func TestAdoptOpensNothingAtSRS(t *testing.T) {
 	vhosts := func(first, second string) string { return web + withVHost(first) + "vhost a.test { " + second + " }" }
 	unended := withVHost("tcp_nodelay on\nsecurity { enabled on; }")
 
+	playHook := withVHost("http_hooks { enabled on; on_play http://a/; }")
+
 	runAdoptCases(t, "srs.conf", []adoptCase{
 		{
 			name: "unknown keys", text: withVHost("geo { deny x; } hls { hls_secret a; hls_window 5; }"), env: map[string]string{"SRS_NEW": "a", "SRS_DAEMON": "off"},
@@ -44,6 +46,9 @@ func TestAdoptOpensNothingAtSRS(t *testing.T) {
 		{name: "FLV by a wider network", text: vhosts(strings.Replace(lan, "/8", "/7", 1), anyHost+lan), failure: "wrong rules"},
 		{name: "FLV by a stricter vhost", text: vhosts(lan, anyHost), peer: []string{"trusted: 127.0.0.1"}},
 		{name: "a hook's certificate", text: withVHost("http_hooks { enabled on; on_play https://a/; }"), peer: []string{"certificate: any format: srs"}},
+		{name: "a hook of an unknown version", text: playHook, peer: []string{"format: srs"}, report: []string{"sent cam.m3u8"}},
+		{name: "a hook of SRS 6", text: playHook, flags: "-server-version 6", peer: []string{"format: old-srs"}, report: []string{"!cam.m3u8"}},
+		{name: "a hook of a late SRS 7", text: playHook, flags: "-server-version 7.0.176", peer: []string{"format: srs"}, report: []string{"!cam.m3u8"}},
 		{name: "nginx", text: "worker_processes 1;\ninclude modules/*.conf;\nrtmp { }", failure: `does not read. See "From nginx-rtmp" in guides/adopt.md`},
 	})
 }

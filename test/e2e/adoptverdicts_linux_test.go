@@ -74,6 +74,10 @@ func (d *differential) run() {
 	}
 
 	adopt := *adoptBinary + " adopt main" + d.ext
+	if strings.Contains(d.file, "on_play") && !d.program.IsAtLeast("7.0.176", "8.0.61") { // as adopt's report asks
+		adopt += " -server-version " + strings.TrimPrefix(d.program.Name, "srs-")
+	}
+
 	d.report = strings.Join(strings.Fields(d.server.Shell(t, adopt+" -o srsx.yaml -copy copy"+d.ext+" || echo FAILED")), " ")
 	if strings.HasSuffix(d.report, "FAILED") {
 		if !strings.Contains(d.report, "could apply the wrong rules") { // all other forms are ordinary

@@ -224,7 +224,7 @@ func (s *srsPlanner) moveHooks() (hasMovedGuard bool, err error) {
 		s.note("SRS accepted any certificate of a hook, and so does the peer.", "If your hooks have valid certificates, remove certificate: any from the peer's file.")
 	}
 
-	s.hooks.add("format", "srs")
+	s.chooseHookFormat()
 	s.hooks.add("timeout", "4s") // SRS waits 30 s, and a client of the peer 5 s
 	s.note("The peer waits only 4 s for a hook, and sends IDs of its own, also as stream_id.",
 		"Let your application answer within that time, and find streams in the API by their names.")
@@ -233,6 +233,22 @@ func (s *srsPlanner) moveHooks() (hasMovedGuard bool, err error) {
 	}
 
 	return s.hasGuardingHook(), nil
+}
+
+// chooseHookFormat keeps the name under which the hook knows an HLS viewer's stream. A hook that guards only some
+// names would admit the viewer under another.
+func (s *srsPlanner) chooseHookFormat() {
+	plainNames := []kind.Version{{7, 0, 176}, {8, 0, 61}}
+	if !s.newest.Has(plainNames...) {
+		s.hooks.add("format", "old-srs")
+		return
+	}
+
+	s.hooks.add("format", "srs")
+	if s.hasPlayHook && !s.oldest.Has(plainNames...) {
+		s.danger("For HLS, on_play gets the stream as cam. SRS before 7.0.176 sent cam.m3u8.",
+			"If your hook relies on that, run adopt again with the whole -server-version, such as 6.0.191.")
+	}
 }
 
 func (s *srsPlanner) hookURLs(vhost *directive, event string) []string {

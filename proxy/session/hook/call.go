@@ -113,8 +113,8 @@ func (h *Hooks) callOf(action string, id uint64, r proxy.Request) call {
 	if r.Query != "" {
 		c.Param = "?" + r.Query
 	}
-	if h.config.Load().SRSFormat {
-		c.writeAsSRS(&r)
+	if config := h.config.Load(); config.SRSFormat {
+		c.writeAsSRS(&r, config)
 	}
 	return c
 }

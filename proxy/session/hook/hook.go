@@ -36,6 +36,8 @@ type Config struct {
 	FailOpen bool
 	// SRSFormat writes the fields as SRS does for each protocol. Otherwise they are alike for all protocols.
 	SRSFormat bool
+	// OldSRS makes SRSFormat name an HLS viewer's stream as SRS did before 7.0.176: cam.m3u8 for cam.
+	OldSRS bool
 	// AnyCertificate accepts any certificate of an https URL, as SRS does.
 	AnyCertificate bool
 	// CheckAddr may refuse an address, after a name has been resolved; default: all are allowed.

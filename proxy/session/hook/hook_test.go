@@ -374,11 +374,27 @@ func TestFormatOfSRSDependsOnTheProtocol(t *testing.T) {
 		}
 
 		calls := s.calls("on_" + r.Direction())
-		if got := calls[0]; got["tcUrl"]+" "+got["param"] != c.want || got["stream_id"] == "" || (got["stream"] == "cam.m3u8") != (c.kind == "hls") {
+		if got := calls[0]; got["tcUrl"]+" "+got["param"] != c.want || got["stream_id"] == "" || got["stream"] != "cam" {
 			t.Errorf("%s as SRS: %v; want %s", c.kind, got, c.want)
 		}
 		if got := calls[1]; got["param"] != "?token=a&b=c" || got["stream_id"] != "" {
 			t.Errorf("%s by default: %v", c.kind, got)
+		}
+	}
+}
+
+func TestOnlyTheOldFormatOfSRSNamesThePlaylist(t *testing.T) {
+	for isOld, want := range map[bool]string{false: "cam http://a:8080/live", true: "cam.m3u8 http://a/live"} {
+		s := newServer(t, respond(200, "0"))
+		r := request(nil)
+		r.Protocol = lb.HTTP
+		r.Kind = "hls"
+		r.Host = "a:8080"
+
+		_, _ = open(t, hook.Config{OnPlay: []string{s.URL}, SRSFormat: true, OldSRS: isOld}).Admit(t.Context(), 1, r)
+
+		if got := s.calls("on_play")[0]; got["stream"]+" "+got["tcUrl"] != want {
+			t.Errorf("with OldSRS %t: %v; want %s", isOld, got, want)
 		}
 	}
 }

@@ -13,8 +13,8 @@ import (
 	"srsx/proxy/origin/srs"
 )
 
-// writeAsSRS changes the fields that SRS 7.0.18 writes in another way for each protocol.
-func (c *call) writeAsSRS(r *proxy.Request) {
+// writeAsSRS changes the fields that SRS writes in another way for each protocol.
+func (c *call) writeAsSRS(r *proxy.Request, config *Config) {
 	c.StreamID = srs.ID(r.Stream.String())
 
 	switch {
@@ -23,6 +23,8 @@ func (c *call) writeAsSRS(r *proxy.Request) {
 	case r.Protocol == lb.SRT:
 		c.Param = srtParam(r)
 		c.TcURL = "srt://" + cmp.Or(r.Host, c.VHost) + "/" + c.App
+	case r.Kind.IsPolled() && !config.OldSRS:
+		c.TcURL = "http://" + r.Host + "/" + c.App
 	case r.Kind.IsPolled():
 		query := urltext.SRSQuery(r.Query)
 		c.TcURL = "http://" + cmp.Or(query["vhost"], query["domain"], urltext.BareHost(r.Host)) + "/" + c.App
