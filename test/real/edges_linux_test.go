@@ -12,6 +12,7 @@ import (
 
 	"github.com/chromedp/chromedp"
 
+	"srsx/lb"
 	"srsx/proxy/admin"
 	"srsx/test/kit/peertest"
 	"srsx/test/kit/waittest"
@@ -108,9 +109,23 @@ func (n *internet) fill(e *rentedEdge, key admin.CreatedKey) {
 		n.t.Fatalf("the last viewer of %s gets %d; want 429", e.Node, status)
 	}
 
-	for _, p := range n.proxies {
-		waittest.Eventually(n.t, p.Node+" leaves the full edge out", func() bool { return !slices.Contains(n.locate(p, "live/cam"), e) })
+	for at, p := range n.proxies {
+		waittest.Eventually(n.t, p.Node+" leaves the full edge out", func() bool { return !n.ranks(at, e) })
 	}
+}
+
+// ranks reports whether a proxy would name an edge. It asks as an operator does: each answer of locate.json books
+// a place, and these small edges would then have none for the next viewer.
+func (n *internet) ranks(at int, e *rentedEdge) bool {
+	var choice lb.EdgeChoice
+	n.command(at, &choice, "stream", "locate", "live/cam")
+
+	found := slices.IndexFunc(choice.Edges, func(ranked lb.RankedEdge) bool { return n.edges[ranked.Host] == e })
+	if found < 0 {
+		n.t.Fatalf("%s is not among %+v", e.Node, choice.Edges)
+	}
+
+	return choice.Edges[found].Rank > 0
 }
 
 func (n *internet) requireRefusal(key string) {
