@@ -114,7 +114,14 @@ func (c *oddCamera) serve(conn net.Conn) {
 			if x == nil || x.method == "TEARDOWN" {
 				return
 			}
+
+			// An answer leaves with the next picture. A socket gives two writes to one read, but a pipe does not,
+			// so a picture behind an answer would wait for a second batch.
+			isPlaying := v.tick != nil
 			v.reply(x)
+			if isPlaying {
+				continue
+			}
 		case <-v.tick:
 			v.sendMedia()
 		}
