@@ -46,6 +46,14 @@ func (t *Tracker) Leave(r Request, origin fingerprint.Full) *Departure {
 	return &Departure{Run: p.Run, Next: p.Next - p.Offset, Edge: cmp.Or(p.edge, time.Now()), Last: p.lastSegment(r), playlist: p}
 }
 
+// AwaitsRun reports whether a departure has led to an origin, and no request has begun the run there yet.
+func (t *Tracker) AwaitsRun(r Request, origin fingerprint.Full) bool {
+	p := t.lock(&r)
+	defer p.mu.Unlock()
+
+	return p.arrival.Origin == origin && p.isOf(r) && p.leaving == nil
+}
+
 // lastSegment returns [Departure.Last]. p.mu is held.
 func (p *playlist) lastSegment(r Request) string {
 	stored := p.viewOf(r).stored()

@@ -46,6 +46,10 @@ type handoff struct {
 // done so.
 func (f *Fetcher) StartHandoff(of admit.Source, from lb.Origin) {
 	f.runHandoff(&handoff{Source: of}, from, 0)
+
+	if f.Playlists.AwaitsRun(of.Tracked, route.FingerprintOf(from)) {
+		go f.moveOn(of, from)
+	}
 }
 
 // catchUp starts the handoff of a move that no session has seen begin, as after a hot restart. The
@@ -97,6 +101,7 @@ func (f *Fetcher) runHandoff(h *handoff, from lb.Origin, withheld int) {
 		defer cancel()
 
 		defer h.noteStopover(ctx) // after the end, so that no viewer waits for it
+		defer h.followNextMove()  //nolint:contextcheck // the next handoff outlives this one
 		defer departure.End()
 
 		hasBegun := h.begin(ctx, withheld)

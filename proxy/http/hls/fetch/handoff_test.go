@@ -35,8 +35,11 @@ type segmenter struct {
 	status       atomic.Int64 // of the playlist, in place of 200
 	playlists    atomic.Int64 // requests so far
 	servedFirst  atomic.Bool
+	servedSecond atomic.Bool
 	servedFourth atomic.Bool
-	stuck        sync.Map // numbers of the segments whose download never ends
+	holds        atomic.Bool  // it answers no request for the playlist
+	held         atomic.Int64 // how many such requests wait
+	stuck        sync.Map     // numbers of the segments whose download never ends
 }
 
 func startSegmenter(t *testing.T, start int, segments int64) *segmenter {
@@ -54,6 +57,14 @@ func startSegmenter(t *testing.T, start int, segments int64) *segmenter {
 			s.writeSegment(t, w, number)
 			return
 		}
+		if s.holds.Load() {
+			s.held.Add(1)
+			<-r.Context().Done()
+			s.held.Add(-1)
+
+			return
+		}
+
 		count := s.segments.Load()
 		s.playlists.Add(1)
 		if status := s.status.Load(); status != 0 {
@@ -86,6 +97,9 @@ func (s *segmenter) writeSegment(t *testing.T, w http.ResponseWriter, number int
 	_, _ = segment.WriteTo(w)
 	if number == 0 {
 		s.servedFirst.Store(true)
+	}
+	if number == 1 {
+		s.servedSecond.Store(true)
 	}
 	if number == 3 {
 		s.servedFourth.Store(true)
@@ -251,6 +265,45 @@ func TestHLSMoveGivesEachPictureOnce(t *testing.T) {
 			t.Error("the last segment before the move was not saved")
 		}
 	})
+}
+
+// With long segments, seconds pass between two reloads of a playlist.
+func TestSecondMoveBeforeTheNextReloadLosesNothing(t *testing.T) {
+	t.Parallel()
+	m := startHLSMove(t, 0)
+	third := startSegmenter(t, 17, 0)
+	m.Register(t, third.Origin)
+
+	m.move(t, m.next)
+	waittest.Eventually(t, "the handoff polls", func() bool { return m.next.playlists.Load() > 0 })
+	m.old.segments.Add(1)
+	waittest.Eventually(t, "it has the old origin's segment", m.old.servedFourth.Load)
+
+	// A viewer's request would begin the next run, so a dropped poll must show the end of the handoff.
+	m.old.holds.Store(true)
+	waittest.Eventually(t, "a poll waits", func() bool { return m.old.held.Load() > 0 })
+	m.next.segments.Add(1)
+	waittest.Eventually(t, "the handoff ends", func() bool { return m.old.held.Load() == 0 })
+
+	m.move(t, third)
+	waittest.Eventually(t, "the second handoff polls", func() bool { return third.playlists.Load() > 0 })
+	m.next.segments.Add(1)
+	waittest.Eventually(t, "it has the second origin's segment", m.next.servedSecond.Load)
+	third.segments.Add(1)
+
+	var got string
+	waittest.Eventually(t, "the third origin's segment", func() bool {
+		var all strings.Builder
+		for _, uri := range httpporttest.URIs(m.Read(t, "/live/s.m3u8")) {
+			all.WriteString(pictures(t, m.Peer, uri))
+		}
+		got = all.String()
+
+		return strings.HasSuffix(got, "<20>")
+	})
+	if !strings.HasSuffix(got, "<12><13><14><15><16><17><18><19><20>") {
+		t.Errorf("pictures = %s; want each once", got)
+	}
 }
 
 func TestMoveRepeatsNothingIfTheOldOriginHasJustFailed(t *testing.T) {
