@@ -134,6 +134,9 @@ func TestDamageIsReported(t *testing.T) {
 		"lost silence": {
 			"silence", []edit{during(4*s, 5*s, drop, sound)}, judge.Report{Sound: judge.Track{Lost: s}},
 		},
+		"lost silence before the first frame that differs, which ffmpeg writes every 5.5 s": {
+			"silence", []edit{during(0, 3*s, drop, sound), during(4*s, 5*s, drop, sound)}, judge.Report{Sound: judge.Track{Lost: s}},
+		},
 		"one lost picture spoils the rest of its GOP": {
 			"plain", []edit{during(5*s, 5040*ms, drop, picture)}, judge.Report{Picture: judge.Track{Lost: 40 * ms, Undecodable: 960 * ms}},
 		},

@@ -41,7 +41,7 @@ func place(source, got track) []placed {
 			result[i].index = -1
 			continue
 		case !transcoded && !isExpected:
-			result[i].index = bestOf(candidates, expected, source.frames, got.frames[i:])
+			result[i].index = bestOf(candidates, expected, source, got.frames[i:])
 		}
 		last = i
 	}
@@ -62,14 +62,11 @@ func steps(elapsed, frameTime time.Duration) int {
 
 // bestOf returns the candidate from which the source and got agree longest. Among equals it takes
 // the first one from expected on, or else the last one.
-func bestOf(candidates []int, expected int, source, got []frame) int {
+func bestOf(candidates []int, expected int, source track, got []frame) int {
 	best := -1
 	longest := 0
 	for _, c := range candidates {
-		n := 0
-		for n < len(got) && c+n < len(source) && source[c+n].sum == got[n].sum {
-			n++
-		}
+		n := source.agreement(c, got)
 		order := cmp.Compare(n, longest)
 		if order > 0 || (order == 0 && best < expected) {
 			best = c
@@ -77,4 +74,21 @@ func bestOf(candidates []int, expected int, source, got []frame) int {
 		}
 	}
 	return best
+}
+
+// agreement returns how many of the frames are in the track, if the first has the given index. A gap in their
+// timestamps skips as much of the track.
+func (t track) agreement(index int, frames []frame) int {
+	frameTime := t.frameTime()
+
+	for n, f := range frames {
+		if n > 0 {
+			index += steps(f.dts-frames[n-1].dts, frameTime)
+		}
+		if index >= len(t.frames) || t.frames[index].sum != f.sum {
+			return n
+		}
+	}
+
+	return len(frames)
 }
