@@ -97,7 +97,7 @@ func (p *performance) faults() (all []fault) {
 				got[pause] = p.experience(v, []track{soundOf})[pause]
 			}
 			if v.protocol == webRTC && slices.Contains(v.rows, ownPeerRow) && got[cuts] == 0 {
-				got[lost] -= got[pause] // its peer was back before it gave up; a reconnect would skip the same time
+				p.countAsReconnect(got)
 			}
 			if by == ts && alone[cuts] > 0 { // promises.md excludes these cuts, which the origin alone has too
 				got[cuts] = max(got[cuts]-float64(strings.Count(log, misreadPicture)), 0)
@@ -114,6 +114,15 @@ func (p *performance) faults() (all []fault) {
 	}
 	slices.SortFunc(all, func(a, b fault) int { return strings.Compare(a.String(), b.String()) })
 	return all
+}
+
+// countAsReconnect is for a relayed WebRTC viewer whose peer was back before it gave up. A reconnect would have skipped
+// the same media, up to the next key frame, and that counts as a pause.
+func (p *performance) countAsReconnect(got experience) {
+	skipped := min(got[lost], got[pause]+p.gop().Seconds())
+
+	got[lost] -= skipped
+	got[pause] = max(got[pause], skipped)
 }
 
 func (p *performance) originLog() string {
