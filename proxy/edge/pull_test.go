@@ -319,6 +319,42 @@ func TestSilentUpstreamIsReplaced(t *testing.T) {
 	})
 }
 
+// Behind a proxy, both connections reach the next origin, but not at the same moment. The old one may miss the key frame
+// at which the new one starts.
+func TestSilentUpstreamThatGoesOnIsKept(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e, up := startEdge(t)
+		up.origin = "a"
+		up.spare = "a"
+		w := watch(t, e)
+		defer w.Close()
+
+		old := up.last()
+		old.send(0, 40, 0)
+		frames(t, w)
+
+		time.Sleep(6 * time.Second)
+		second := up.last()
+		if second == old {
+			t.Fatal("the silence has caused no second connection")
+		}
+
+		go second.flow(200, 320)
+		time.Sleep(40 * time.Millisecond)
+		old.flow(201, 320)
+
+		got := frames(t, w)
+		for i := 1; i < len(got); i++ {
+			if numberOf(got[i]) != numberOf(got[i-1])+1 {
+				t.Fatalf("frame %d follows frame %d", numberOf(got[i]), numberOf(got[i-1]))
+			}
+		}
+		if len(got) == 0 || numberOf(got[len(got)-1]) != 319 {
+			t.Errorf("%d frames; want all up to number 319", len(got))
+		}
+	})
+}
+
 // Viewers stay while the encoder pauses, and reconnects back off.
 func TestPausedStreamKeepsItsViewers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

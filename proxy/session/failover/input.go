@@ -20,6 +20,16 @@ func (m *Machine) next() *upstream {
 	return m.find(func(u *upstream) bool { return u.joining })
 }
 
+// replacementOf returns the second upstream that a player has at the same origin because u has been silent, or nil.
+func (m *Machine) replacementOf(u *upstream) *upstream {
+	next := m.next()
+	if m.config.Publish || next == nil || u.phase != active || next.origin.ID != u.origin.ID {
+		return nil
+	}
+
+	return next
+}
+
 // reviewInput makes the player's upstreams match its targets.
 func (m *Machine) reviewInput(targets proxy.Targets) {
 	current := m.current()

@@ -151,7 +151,7 @@ func (m *Machine) Deadline() (deadline time.Time) {
 func (m *Machine) WatchesMedia() bool {
 	return slices.ContainsFunc(m.upstreams, func(u *upstream) bool {
 		unproven := !m.config.Publish && u.phase == active && !u.proven
-		return unproven || u.stall != nil || !u.leavingAt.IsZero()
+		return unproven || u.stall != nil || !u.leavingAt.IsZero() || m.replacementOf(u) != nil
 	})
 }
 
@@ -263,6 +263,9 @@ func (m *Machine) flowing(u *upstream) {
 	if !m.config.Publish && u.phase == active && !u.proven {
 		u.proven = true
 		m.endOutage()
+	}
+	if next := m.replacementOf(u); next != nil { // the silence is over, and a change could only cost media
+		m.close(next)
 	}
 }
 

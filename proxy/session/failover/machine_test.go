@@ -307,6 +307,10 @@ func TestPlayerKeepsASilentConnectionUntilTheNextOneIsReady(t *testing.T) {
 
 	silent().send(failover.Ready{ID: 2}).want("Switch 2, Close 1, Joined a")
 	silent().send(failover.Stalled{ID: 1, Err: errReset}).want("Close 1, Joined a, Switch 2")
+
+	s := silent()
+	s.send(failover.Flowing{ID: 1}).want("Close 2")
+	s.wantRest()
 }
 
 func TestPlayerAwaitsRetransmissionWhenFailoverIsCalledOff(t *testing.T) {
