@@ -150,12 +150,13 @@ func (p *performance) experienceAlone(control *viewer, tracks []track) experienc
 	return alone
 }
 
-// rejoinsWithoutPicture is a condition of docs/reference/clients.md: in MPEG-TS, SRS writes the parameter sets only
-// with an IDR picture. The viewer of the origin alone does not show that, because it stays.
+// rejoinsWithoutPicture is a condition of docs/reference/clients.md: in MPEG-TS, SRS and nginx write the parameter sets
+// only with an IDR picture. The viewer of the origin alone does not show that, because it stays.
 func (p *performance) rejoinsWithoutPicture(v *viewer) bool {
-	isMuxedBySRS := (v.protocol == hls || v.protocol == ts) && p.is(realorigin.SRS)
+	isTS := v.protocol == hls || v.protocol == ts
+	omitsSets := p.is(realorigin.SRS) || p.is(realorigin.Nginx)
 
-	return isMuxedBySRS && p.hasOneIDR() && slices.Contains(v.rows, ownPeerRow)
+	return isTS && omitsSets && p.hasOneIDR() && slices.Contains(v.rows, ownPeerRow)
 }
 
 // afterOutage adds what an outage has also cost the viewer of the origin alone. If that one has lost
