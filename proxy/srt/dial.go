@@ -261,40 +261,34 @@ func (l *leg) handleReply(p []byte) {
 		return
 	}
 
-	missed, err := l.establish(p, h)
+	err = l.establish(p, h)
 	if err != nil {
 		l.socket.send(wire.AppendShutdown(nil, h.SocketID))
-	} else if missed != nil {
-		l.socket.send(missed)
 	}
 	l.results.deliver(stepResult{up: err == nil, err: err})
 }
 
-// establish starts to relay. It returns a drop request for the packets that a publisher sent during
-// the handshake, if any: an origin with tlpktdrop off would wait for them.
-func (l *leg) establish(p []byte, h wire.Handshake) (missed []byte, err error) {
+// establish starts to relay.
+func (l *leg) establish(p []byte, h wire.Handshake) error {
 	f := l.flow
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	switch agreed, _ := wire.ParseHandshake(f.reply); {
 	case l.state != dialling || f.closed:
-		return nil, net.ErrClosed
+		return net.ErrClosed
 	case !l.later:
-		err = f.answer(p, h)
+		err := f.answer(p, h)
 		if err != nil {
-			return nil, err
+			return err
 		}
 	case h.Encrypted() != f.hello.Encrypted() || (h.Encrypted() && wire.FirstKeyOf(p) == nil):
-		return nil, rejectedError{wire.Unsecure} // libsrt with enforcedencryption=0 would drop the media
+		return rejectedError{wire.Unsecure} // libsrt with enforcedencryption=0 would drop the media
 	case !wire.CanMove(p) || !wire.CanMove(f.reply) || h.MTU != agreed.MTU:
-		return nil, errMismatch
+		return errMismatch
 	case f.playsEncrypted() && wire.Distance(f.next, l.next) < 0:
-		return nil, errOvertaken
+		return errOvertaken
 	default:
 		l.originShift = f.originClock.now() - h.Timestamp
-		if f.request.Publish && f.next != l.next {
-			missed = wire.Drop(wire.Micros(time.Since(l.started)), h.SocketID, l.next, f.next)
-		}
 		if f.request.Publish && len(f.legs) == 0 {
 			f.sustain()
 		}
@@ -313,7 +307,7 @@ func (l *leg) establish(p []byte, h wire.Handshake) (missed []byte, err error) {
 	l.state = relaying
 	l.established = time.Now()
 	f.legs = append(slices.Clip(f.legs), l)
-	return missed, nil
+	return nil
 }
 
 // answer forwards the first origin's conclusion and marks the flow up. f.mu is held.

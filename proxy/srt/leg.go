@@ -163,6 +163,7 @@ func (l *leg) fromOrigin(p []byte, out *datagram.Sender) {
 	}
 
 	l.repeatKeys(p)
+	l.dropMissed(p)
 }
 
 // whyShutDown tells a kick from the timeout of an origin that hears nothing. Behind a firewall, it still sends.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"net/netip"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -108,6 +109,58 @@ func TestPublisherOutlivesItsOrigin(t *testing.T) {
 	}
 	if open := m.Router.Sessions(); len(open) != 1 || open[0].ID != session {
 		t.Errorf("sessions = %+v; want the same one", open)
+	}
+}
+
+// libsrt can stop delivering for good if it is told to drop packets before it has missed them itself.
+func TestNextOriginMustAskBeforeItIsToldWhatItMissed(t *testing.T) {
+	t.Parallel()
+	m := startMoving(t, script{}, 0)
+	c := m.publisher
+
+	asked := make(chan struct{})
+	mayAnswer := make(chan struct{})
+	answer := sync.OnceFunc(func() { close(mayAnswer) })
+	defer answer()
+	m.next.setScript(script{onConclusion: sync.OnceFunc(func() {
+		close(asked)
+		<-mayAnswer
+	})})
+
+	c.send(data(c.peer, 5000, 'x'))
+	m.old.packet()
+	go func() { _ = m.Balancer.Move(t.Context(), cam, m.next.id()) }()
+
+	<-asked
+	c.send(data(c.peer, 5001, 'x'))
+	c.send(data(c.peer, 5002, 'x'))
+	m.old.packet()
+	m.old.packet()
+	answer()
+	h, from := m.next.hello()
+
+	next := uint32(5003)
+	waittest.Eventually(t, "the next origin gets a packet", func() bool {
+		c.send(data(c.peer, next, 'x'))
+		m.old.packet()
+		next++
+
+		return len(m.next.packets) > 0
+	})
+	first := m.next.packet().p
+	if !isData(first) {
+		t.Fatalf("the first packet at the next origin is %x; want media", first)
+	}
+
+	missed := wire.Range{First: h.FirstPacket, Last: wire.Sequence(first) - 1}
+	m.next.send(wire.Nak(900, h.SocketID, []wire.Range{missed}), from)
+
+	p := m.next.packet().p
+	for isData(p) {
+		p = m.next.packet().p
+	}
+	if dropped, _ := wire.ParseDrop(p); !wire.IsA(p, wire.ControlDrop) || dropped != missed {
+		t.Errorf("the answer to its NAK is %x; want a request to drop %v", p, missed)
 	}
 }
 

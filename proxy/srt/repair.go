@@ -38,6 +38,28 @@ func (l *leg) holdBackAck(p []byte) {
 	wire.SetAck(p, lowest)
 }
 
+// dropMissed answers a NAK for the packets that a publisher sent during the leg's handshake. The publisher may have
+// forgotten them, and an origin with tlpktdrop off would wait for ever. p is the origin's last packet.
+//
+// The origin must miss them first. If libsrt 1.5 gets a drop request before any media, it sees no loss, and may never
+// wake the thread that delivers the media.
+func (l *leg) dropMissed(p []byte) {
+	if !l.later || !l.flow.request.Publish || !wire.IsA(p, wire.ControlNak) {
+		return
+	}
+
+	l.flow.mu.Lock()
+	first, next, originID := l.next, l.acked, l.originID
+	l.flow.mu.Unlock()
+
+	for lost := range wire.Losses(p) {
+		if lost == first && wire.Distance(first, next) > 0 {
+			l.socket.send(wire.Drop(wire.Micros(time.Since(l.started)), originID, first, next))
+			return
+		}
+	}
+}
+
 // Prepare implements [follow.Conn].
 func (l *leg) Prepare() {
 	f := l.flow
