@@ -131,22 +131,28 @@ func (s *show) isFaulty(name leg) bool {
 	return l.loss > 0 || l.room > 0 || startsSlowly || s.downtime(name) > 0
 }
 
-// missesDamage reports whether the verdict was ok at the end of a long pause in a connection, or for all of a
+// missesDamage reports whether the verdict was ok during a long pause in a connection, or for all of a
 // connection that has lost as much.
 func (p *performance) missesDamage(v *viewer) bool {
-	lasting := lastingDamage + p.gop() // media may flow before the viewer can decode it
-	if v.protocol == hls {
-		if p.downtime(viewersLine) > 0 {
-			return false // to a peer, this viewer has left
-		}
-
-		lasting += p.gop()
+	if v.protocol == hls && p.downtime(viewersLine) > 0 {
+		return false // to a peer, this viewer has left
 	}
+
+	// For this long, the origin may take a healthy stream again before the viewer can decode it.
+	restart := p.gop()
+	if v.protocol == hls {
+		restart += p.gop()
+	}
+	if p.uses(realorigin.MediaMTX) {
+		restart += analysisTime
+	}
+
+	lasting := lastingDamage + restart
 
 	for _, r := range v.reports {
 		for _, of := range playedTracks(v.reports) {
 			t := of(r)
-			if t.Pause > lasting && p.wasOK(t.PauseEnd.Add(lastingDamage-t.Pause), t.PauseEnd) {
+			if t.Pause > lasting && p.wasOK(t.PauseEnd.Add(lastingDamage-t.Pause), t.PauseEnd.Add(-restart)) {
 				return true
 			}
 
