@@ -5,8 +5,15 @@ import (
 	"time"
 )
 
-// replayTime is how long after a switch an origin may take to send its cache.
-const replayTime = 2 * time.Second
+const (
+	// replayTime is how long after a switch an origin may take to send its cache.
+	replayTime = 2 * time.Second
+
+	// On a slow line that takes longer. While a feed gains cacheGain on the clock in each cacheWait, it is still a cache.
+	cacheGain     = 500 * time.Millisecond // more than a batch of SRS
+	cacheWait     = time.Second
+	maxReplayTime = 10 * time.Second // an encoder may send faster than real time for good
+)
 
 // Replay skips the start of a feed that may reach back further than a [Timeline] remembers.
 //
@@ -17,7 +24,12 @@ const replayTime = 2 * time.Second
 // the player gets its newest GOP. Of that, the replay holds as much as a [Lead]. The zero value is over.
 type Replay struct {
 	timeline *Timeline // nil once it is over
+	began    time.Time
 	ends     time.Time
+
+	// Of the last frame at which the feed has gained on the clock.
+	gainedAt time.Time // zero before the first frame
+	stamp    uint32
 
 	held      []Message // since the last key frame
 	heldBytes int
@@ -30,7 +42,7 @@ func (t *Timeline) ExpectReplay(lead *Lead, now time.Time) Replay {
 		return Replay{}
 	}
 
-	return Replay{timeline: t, ends: now.Add(replayTime)}
+	return Replay{timeline: t, began: now, ends: now.Add(replayTime)}
 }
 
 // IsOver reports whether the feed's messages go straight to [Timeline.Retime]. Until then, they go to [Replay.Add].
@@ -54,6 +66,10 @@ func (r *Replay) Add(m Message, now time.Time) []Message {
 	r.held = append(r.held, m)
 	r.heldBytes += messageOverhead + len(m.Data)
 
+	if !isData(m) {
+		r.notePace(m.Timestamp, now)
+	}
+
 	isReached := role == KeyFrame && r.timeline.canStartAt(m)
 	if !isReached && now.Before(r.ends) {
 		return nil
@@ -63,6 +79,22 @@ func (r *Replay) Add(m Message, now time.Time) []Message {
 	*r = Replay{}
 
 	return due
+}
+
+// notePace puts off the end while frames come faster than real time.
+func (r *Replay) notePace(stamp uint32, now time.Time) {
+	if !r.gainedAt.IsZero() {
+		gain := time.Duration(int32(stamp-r.stamp))*time.Millisecond - now.Sub(r.gainedAt)
+		if gain < cacheGain {
+			return
+		}
+
+		length := max(now.Sub(r.began)+cacheWait, replayTime)
+		r.ends = r.began.Add(min(length, maxReplayTime))
+	}
+
+	r.gainedAt = now
+	r.stamp = stamp
 }
 
 // canStartAt reports whether a feed that starts at a key frame would be matched with the frames so far.

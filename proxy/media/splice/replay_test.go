@@ -44,6 +44,35 @@ func TestReplayOfANewFeedEndsInTimeAndHoldsLittle(t *testing.T) {
 	}
 }
 
+func TestReplayWaitsForACacheThatIsStillArriving(t *testing.T) {
+	const lastKey = 500 // of the player, 20 s into the cache
+
+	for name, c := range map[string]struct {
+		perFrame time.Duration
+		want     int // the frame that ends the replay
+	}{
+		"at five times real time":   {8 * time.Millisecond, lastKey},
+		"at three times real time":  {13 * time.Millisecond, lastKey},
+		"a live feed is no cache":   {40 * time.Millisecond, 50},
+		"a slow line has its limit": {25 * time.Millisecond, 400},
+	} {
+		var timeline splice.Timeline
+		timeline.Note(intraRefresh(lastKey, 0))
+
+		start := time.Now()
+		replay := timeline.ExpectReplay(&splice.Lead{}, start)
+
+		n := 0
+		for len(replay.Add(intraRefresh(n, 0), start.Add(time.Duration(n)*c.perFrame))) == 0 {
+			n++
+		}
+
+		if n != c.want {
+			t.Errorf("%s: frame %d ends the replay; want frame %d", name, n, c.want)
+		}
+	}
+}
+
 func TestFeedThatRepeatsNothingHasNoReplay(t *testing.T) {
 	var timeline splice.Timeline
 	timeline.Note(intraRefresh(0, 0))
