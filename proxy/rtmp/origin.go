@@ -17,6 +17,7 @@ import (
 	"srsx/proxy/origin/detect"
 	"srsx/proxy/origin/kind"
 	"srsx/proxy/panics"
+	"srsx/proxy/session/follow"
 	"srsx/proxy/session/identify"
 	"srsx/proxy/transport/freeze"
 	"srsx/proxy/transport/hop"
@@ -72,7 +73,7 @@ func (c *client) openUpstream(ctx context.Context, session proxy.Session, s star
 			return nil, err
 		}
 		origin := session.Origin()
-		up, err := c.setUpOrigin(ctx, conn, origin, s)
+		up, err := c.setUpWhilePlaced(ctx, session, conn, s)
 		var failed handshakeError
 		switch {
 		case isRedirect(err):
@@ -86,6 +87,29 @@ func (c *client) openUpstream(ctx context.Context, session proxy.Session, s star
 		}
 	}
 }
+
+// setUpWhilePlaced is setUpOrigin for the session's origin. A new client waits long for one that is busy, but
+// not after its stream has left.
+func (c *client) setUpWhilePlaced(ctx context.Context, session proxy.Session, conn net.Conn, s start) (*originConn, error) {
+	if c.isInAHurry(s) {
+		return c.setUpOrigin(ctx, conn, session.Origin(), s)
+	}
+
+	stop := follow.CloseIfGone(session, conn)
+	up, err := c.setUpOrigin(ctx, conn, session.Origin(), s)
+	if stop() {
+		return up, err
+	}
+
+	if up != nil {
+		_ = up.Close()
+	}
+
+	return nil, handshakeError{proxy.ErrOriginLost}
+}
+
+// isInAHurry reports whether a connection is for an edge or a running session; see handshakeTimeout.
+func (c *client) isInAHurry(s start) bool { return s.forEdge || c.conn == nil }
 
 // setUpOrigin runs everything up to publish or play on a new connection, and closes it on failure.
 func (c *client) setUpOrigin(ctx context.Context, conn net.Conn, origin lb.Origin, s start) (*originConn, error) {
@@ -121,7 +145,7 @@ func (u *originConn) setTimeout(timeout time.Duration) {
 
 func (u *originConn) handshake(c *client, origin lb.Origin, s start) error {
 	u.setTimeout(c.config.StepTimeout)
-	if s.forEdge || c.conn == nil {
+	if c.isInAHurry(s) {
 		u.setTimeout(min(c.config.StepTimeout, handshakeTimeout))
 		defer u.setTimeout(c.config.StepTimeout)
 	}

@@ -17,7 +17,9 @@ import (
 	"srsx/lb"
 	"srsx/proxy/inet"
 	"srsx/proxy/rtmp"
+	"srsx/proxy/session/routing"
 	"srsx/proxy/transport/hop"
+	"srsx/proxy/transport/listen"
 	"srsx/proxy/transport/rtmpwire"
 	"srsx/test/kit/mediatest"
 	"srsx/test/kit/origintest"
@@ -253,6 +255,44 @@ func TestNewStreamFailsOverWhenItsOriginHangs(t *testing.T) {
 				t.Errorf("%s is not at the origin that answers", name)
 			}
 		}
+	}
+}
+
+// The kernel accepts for an origin that hangs, and a new client has a long time for its handshake.
+func TestNewClientLeavesAnOriginThatIsDown(t *testing.T) {
+	t.Parallel()
+
+	for name, begin := range map[string]func(*mediatest.Client, string) error{
+		"encoder": (*mediatest.Client).Publish, "player": (*mediatest.Client).Play,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+
+			good := origintest.Start(t, origintest.Config{})
+			hung := origintest.Start(t, origintest.Config{})
+			hung.Hang()
+			defer hung.Resume()
+
+			checks := routing.Config{PlaceTimeout: testTimeout, CheckInterval: 100 * time.Millisecond}
+			p := &peer{Fixture: routertest.New(t, checks, routertest.StaticOrigin("a", hung.RTMP(), ""))}
+			server := rtmp.NewServer(rtmp.Config{Opener: p.Router, NodeID: "n1", StepTimeout: time.Hour})
+			p.addr = p.Serve(t, listen.Config{Name: "rtmp"}, server.Serve)
+
+			c := p.dial(t)
+			begun := make(chan error, 1)
+			go func() { begun <- begin(c, "s") }()
+			waittest.Eventually(t, "the client has a session", func() bool { return p.Sessions() == 1 })
+
+			err := p.Balancer.Register(t.Context(), lb.Registration{Origin: routertest.StaticOrigin("b", good.RTMP(), "")})
+			if err != nil {
+				t.Fatal(err)
+			}
+
+			err = <-begun
+			if err != nil || len(good.Seen("connect")) == 0 {
+				t.Errorf("the client got %v; want to reach the next origin", err)
+			}
+		})
 	}
 }
 
