@@ -44,14 +44,14 @@ type probed struct {
 		Codec string `json:"codec_name"`
 	} `json:"streams"`
 	Entries []struct {
-		Type   string  `json:"type"` // packet or frame
-		Stream int     `json:"stream_index"`
-		PTS    float64 `json:"pts_time,string"`
-		DTS    float64 `json:"dts_time,string"`
-		Size   int     `json:"size,string"`
-		Flags  string  `json:"flags"`   // with D, the edit list of an MP4 hides the packet
-		Offset string  `json:"pos"`     // only the first frame of a PES packet has one
-		From   string  `json:"pkt_pos"` // of a decoded frame: the Offset of its packet
+		Type   string   `json:"type"` // packet or frame
+		Stream int      `json:"stream_index"`
+		PTS    float64  `json:"pts_time,string"`
+		DTS    *float64 `json:"dts_time,string"` // nil for a second picture in one PES packet
+		Size   int      `json:"size,string"`
+		Flags  string   `json:"flags"`   // with D, the edit list of an MP4 hides the packet
+		Offset string   `json:"pos"`     // only the first frame of a PES packet has one
+		From   string   `json:"pkt_pos"` // of a decoded frame: the Offset of its packet
 	} `json:"packets_and_frames"`
 }
 
@@ -156,6 +156,7 @@ func (p *probed) track(kind string) (t track, index string, order []int) {
 		}
 	}
 	offset := 0
+	var dts time.Duration
 	hasEnded := false                    // the edit list of SRS can end before the last B-frames
 	undecoded := make(map[float64][]int) // packets by PTS
 	for _, e := range p.Entries {
@@ -170,8 +171,11 @@ func (p *probed) track(kind string) (t track, index string, order []int) {
 			if n, err := strconv.Atoi(e.Offset); err == nil {
 				offset = n
 			}
+			if e.DTS != nil {
+				dts = seconds(*e.DTS)
+			}
 			undecoded[e.PTS] = append(waiting, len(t.frames))
-			t.frames = append(t.frames, frame{dts: seconds(e.DTS), pts: seconds(e.PTS), offset: offset, size: e.Size})
+			t.frames = append(t.frames, frame{dts: dts, pts: seconds(e.PTS), offset: offset, size: e.Size})
 		case len(waiting) == 0:
 			order = append(order, -1)
 		case exact >= 0: // a decoder may reorder two pictures with the same PTS

@@ -183,6 +183,21 @@ func sameFaults(got, want judge.Track) bool {
 	return sameTimestamps && near(got.Lost, want.Lost) && near(got.Repeated, want.Repeated) && near(got.Undecodable, want.Undecodable)
 }
 
+// After lost packets of MPEG-TS, one PES packet can hold parts of two pictures. The second has no timestamp.
+func TestPictureWithoutATimestampDoesNotGoBack(t *testing.T) {
+	t.Parallel()
+	clip := clips.Make(t, clips.Plain(), length)
+	double := func(f clips.Frame) []clips.Frame {
+		f.Units = slices.Concat(f.Units, f.Units)
+		return keep(f)
+	}
+
+	file := edited(clip, during(5*s, 5040*ms, double, clips.Picture)).TS(t)
+	if report := judge.New(t, clip).Watch(t, recordingOf(file)); report.Picture.Rewinds > 0 {
+		t.Error(report)
+	}
+}
+
 func TestPausesAreMeasuredByTheClock(t *testing.T) {
 	t.Parallel()
 	clip := clips.Make(t, clips.Plain(), length)
