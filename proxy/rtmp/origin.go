@@ -95,7 +95,7 @@ func (c *client) setUpWhilePlaced(ctx context.Context, session proxy.Session, co
 		return c.setUpOrigin(ctx, conn, session.Origin(), s)
 	}
 
-	stop := follow.CloseIfGone(session, conn)
+	stop := follow.CloseIfGone(ctx, session, conn)
 	up, err := c.setUpOrigin(ctx, conn, session.Origin(), s)
 	if stop() {
 		return up, err

@@ -18,9 +18,9 @@ const (
 
 // CloseIfGone closes a session's first connection if the stream leaves the origin before that has answered. The kernel
 // also accepts for an origin that hangs. stop ends the watch, and reports whether the connection is still open.
-func CloseIfGone(session proxy.Session, conn io.Closer) (stop func() (isOpen bool)) {
+func CloseIfGone(ctx context.Context, session proxy.Session, conn io.Closer) (stop func() (isOpen bool)) {
 	origin := session.Origin().ID
-	watching, end := context.WithCancel(context.Background())
+	watching, end := context.WithCancel(ctx)
 	wasClosed := make(chan bool, 1)
 
 	timer := time.AfterFunc(slowGreeting, func() {
