@@ -20,10 +20,15 @@ func TestChecksOfInspectionsCanFail(t *testing.T) {
 		"origin-slow":     {false, false},
 		"encoder-network": {false, false},
 	} {
-		p := &performance{show: &s, inspections: []inspection{{Code: code, at: end.Add(-time.Second)}}}
+		p := &performance{show: &s, inspections: []inspection{{Code: code, at: end.Add(-s.gop() - time.Second)}}}
 		if p.missesDamage(frozen) != want.misses || p.hasCauseFor(p.inspections[0]) != want.hasCause {
 			t.Errorf("%s: want %+v", code, want)
 		}
+	}
+
+	p := &performance{show: &s, inspections: []inspection{{Code: "ok", at: end.Add(-time.Second)}}}
+	if p.missesDamage(frozen) {
+		t.Error("ok counts as wrong while the viewer only waits for a key frame")
 	}
 }
 
