@@ -180,6 +180,19 @@ func TestPlaylistGoesOn(t *testing.T) {
 			p.require(a, playlist("a", 9, 12), "11 b1 b2 b3")
 			p.require(a, playlist("a", 10, 12)+"#EXT-X-DISCONTINUITY\n#EXTINF:2,\na12.ts\n", "12 b2 b3 | a12", "DISCONTINUITY-SEQUENCE:1\n")
 		},
+		"back at an origin that has had the stream all the time": func(p *peer) {
+			p.Leave(p.request, a).End()
+			p.require(b, playlist("b", 0, 1), "8 a8 a9 | b0")
+
+			p.require(a, playlist("a", 8, 11), "8 a8 a9 | b0")
+			p.require(a, playlist("a", 9, 12), "9 a9 | b0 | a11")
+		},
+		"back at an origin that has failed, after what it has written since": func(p *peer) {
+			p.require(b, playlist("b", 0, 1), "8 a8 a9 | b0")
+
+			p.require(a, playlist("a", 9, 12), "8 a8 a9 | b0")
+			p.require(a, playlist("a", 10, 12)+"#EXT-X-DISCONTINUITY\n#EXTINF:2,\na12.ts\n", "9 a9 | b0 | a12")
+		},
 		"at a copy that has been writing all along": func(p *peer) {
 			p.dead = a
 			time.Sleep(3 * time.Second) // of the bubble

@@ -1,11 +1,15 @@
 package continuity
 
 import (
+	"math"
 	"slices"
 	"time"
 
 	"srsx/lb"
 )
+
+// anyOverlap stands for an unknown amount of media that players have got from other origins.
+const anyOverlap = time.Duration(math.MaxInt64)
 
 // firstOfRun returns the origin's number of the segment with which a new run starts. That is the
 // one that a handoff has found, or else the one that follows the last in time. It may not be listed yet.
@@ -27,7 +31,7 @@ func (p *playlist) firstOfRun(w, before *window, server lb.OriginID) int {
 
 	// A stopover outlasts its first segment. So an origin that lists only one has started again.
 	if p.stopover.Origin == origin && w.next() > 1 && w.follows(&p.stopover) {
-		first = max(first, w.resumption(p.stopover.Next))
+		first = max(first, w.resumption(p.stopover.Next, anyOverlap))
 	}
 
 	former := append([]formerRun{p.ending(before, false)}, p.Former...)
@@ -36,7 +40,14 @@ func (p *playlist) firstOfRun(w, before *window, server lb.OriginID) int {
 		return first
 	}
 
-	return max(first, w.resumption(former[at].Next))
+	// A stream that returns at once may find its old origin still fed, so that no mark will come.
+	played := anyOverlap
+	isLastPlanned := at == 1 && former[at].IsPlanned
+	if isLastPlanned && before != nil && before.first() <= p.Start && before.next() == p.Next {
+		played = durationOf(before.between(p.Start, p.Next))
+	}
+
+	return max(first, w.resumption(former[at].Next, played))
 }
 
 // follows reports whether an origin has kept its numbers since a run ended there.
@@ -44,16 +55,22 @@ func (w *window) follows(ended *formerRun) bool {
 	return w.next() >= ended.Next && !w.renames(ended.Next-1, ended.Last)
 }
 
-// resumption returns the first new segment of an origin that was left before the number next. It
-// went on writing until the publisher left too, and marks the start of the next publisher.
-func (w *window) resumption(next int) int {
-	const maxOverlap = 10 // seconds; an origin that marks nothing loses that much
+// resumption returns the first new segment of an origin that was left before the number next. It went on writing until
+// the publisher left too, and marks the start of the next publisher. played is the most that players have got of that
+// overlap from other origins.
+func (w *window) resumption(next int, played time.Duration) int {
+	const maxOverlap = 10                   // seconds; an origin that marks nothing loses that much
+	const rounding = 100 * time.Millisecond // of the durations in two playlists
+
 	limit := next + 1 + maxOverlap/w.Target
 	for _, s := range w.between(next, limit) {
-		if s.Marked {
+		if s.Marked || played < rounding {
 			return s.Sequence
 		}
+
+		played -= s.Duration()
 	}
+
 	return min(limit, w.next())
 }
 
