@@ -142,7 +142,8 @@ func (d *downloads) update(isBusy bool) { //nolint:revive // the bool is state, 
 func (d *downloads) ViewerLink() (link meter.Link, behind time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	isBusy := d.requests > 0
+
+	isSending := false
 	isKnown := false
 	unsent := 0
 	for i, conn := range d.conns {
@@ -150,13 +151,16 @@ func (d *downloads) ViewerLink() (link meter.Link, behind time.Duration) {
 		if !info.Known {
 			d.conns[i] = nil
 		}
-		isBusy = isBusy || info.Unsent > 0 || info.InFlight > 0
+		isSending = isSending || info.Unsent > 0 || info.InFlight > 0
 		isKnown = isKnown || info.Known
 		unsent += info.Unsent
 		link.RoundTrip = cmp.Or(link.RoundTrip, info.RoundTrip)
 		link.Packets += info.Sent
 		link.Lost += info.Retransmitted
 	}
+
+	// Only a request for a segment begins a download. What is sent after a rest is a playlist.
+	isBusy := d.requests > 0 || (d.isBusy && isSending)
 	d.update(isBusy)
 
 	// On a full link, a playlist takes a moment to arrive. A paused player lets its versions pass.
