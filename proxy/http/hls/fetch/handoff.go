@@ -55,13 +55,25 @@ func (f *Fetcher) StartHandoff(of admit.Source, from lb.Origin) {
 // catchUp starts the handoff of a move that no session has seen begin, as after a hot restart. The
 // old origin's newest segment may reach beyond the seam by now.
 func (f *Fetcher) catchUp(of *admit.Source) {
-	placement, _, _ := f.Streams.Finder.Lookup(of.Tracked.Stream)
+	for _, from := range f.leavingOrigins(of.Tracked.Stream) {
+		f.runHandoff(&handoff{Source: *of}, from, 1)
+	}
+}
+
+// leavingOrigins returns the origins that still have a stream after its move.
+func (f *Fetcher) leavingOrigins(stream lb.Stream) (leaving []lb.Origin) {
+	placement, _, _ := f.Streams.Finder.Lookup(stream)
 	for _, c := range placement.Copies {
-		from, known := f.Streams.Finder.Origin(c.Origin)
-		if known && c.State == lb.Leaving {
-			f.runHandoff(&handoff{Source: *of}, from.Origin, 1)
+		if c.State != lb.Leaving {
+			continue
+		}
+
+		if status, isKnown := f.Streams.Finder.Origin(c.Origin); isKnown {
+			leaving = append(leaving, status.Origin)
 		}
 	}
+
+	return leaving
 }
 
 // followRendition starts the handoff of a stream that origins make themselves. No placement shows its move: it runs

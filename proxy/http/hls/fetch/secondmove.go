@@ -39,11 +39,9 @@ func (f *Fetcher) moveOn(of admit.Source, from lb.Origin) {
 
 // followNextMove starts the handoff of a move that has begun just before this one ended.
 func (h *handoff) followNextMove() {
-	placement, _, _ := h.fetcher.Streams.Finder.Lookup(h.Tracked.Stream)
-	for _, c := range placement.Copies {
-		from, known := h.fetcher.Streams.Finder.Origin(c.Origin)
-		if known && c.State == lb.Leaving && route.FingerprintOf(from.Origin) == h.departure.Arrival.Origin {
-			h.fetcher.StartHandoff(h.Source, from.Origin)
+	for _, from := range h.fetcher.leavingOrigins(h.Tracked.Stream) {
+		if route.FingerprintOf(from) == h.departure.Arrival.Origin {
+			h.fetcher.StartHandoff(h.Source, from)
 		}
 	}
 }
