@@ -147,14 +147,17 @@ func (m *Monitor) round(ctx context.Context, o *lb.Origin, p *pinger, scheduled 
 	m.Handle(key, Event{Kind: PingSent})
 	lived, err := m.ping(ctx, o, p)
 
-	mayBeIdleLimit := lived > 0 && err == nil && o.Static && lived < maxSetupTime && !asked
+	// Unlike SRS, some origins limit the time before connect. At a busy one, a session asks in each round.
+	mayBeIdleLimit := lived > 0 && err == nil && o.Static && lived < maxSetupTime
 	if mayBeIdleLimit {
+		p.maxAge = lived * 2 / 3
+	}
+	if mayBeIdleLimit && !asked {
 		jobs.Sleep(ctx, CheckDelay) // a restart would have ended sessions by then
 	}
 
-	if mayBeIdleLimit && !m.isAsked(p) {
-		p.maxAge = lived * 2 / 3 // unlike SRS, this origin limits the time before connect
-	} else if lived > 0 {
+	isIdleLimit := mayBeIdleLimit && !asked && !m.isAsked(p)
+	if lived > 0 && !isIdleLimit {
 		m.Handle(key, Event{Kind: Restarted})
 	}
 	m.Handle(key, Event{Kind: Pinged, Err: err})

@@ -116,6 +116,27 @@ func TestOriginThatDropsIdleClientsHasNotRestarted(t *testing.T) {
 	})
 }
 
+// At a busy origin, some session always ends together with the idle connection.
+func TestIdleLimitOfABusyOriginIsLearned(t *testing.T) {
+	withFleet(t, 1, func(t *testing.T, f *fleet) {
+		t.Helper()
+		f.player()
+		leaving := f.player()
+		origin := leaving.Origin().ID
+
+		time.Sleep(10300 * time.Millisecond)
+		f.inflict(restart, origin) // only the health check is connected
+		_ = leaving.closedByOrigin()
+		time.Sleep(9 * time.Second)
+
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		if n := len(f.conns[origin]); n != 3 {
+			t.Errorf("%d connections; want the second renewed before the origin drops it", n)
+		}
+	})
+}
+
 func TestPublisherAloneNoticesAHungOrigin(t *testing.T) {
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
 		t.Helper()
