@@ -100,5 +100,9 @@ func (s *Snapshot) DeservesGrace(err error) bool {
 		return true
 	}
 
+	if errors.Is(err, proxy.ErrKicked) {
+		return false
+	}
+
 	return s.Bytes > 0 && (errors.Is(err, proxy.ErrOriginLost) || s.hasFailed(&s.Own))
 }

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"srsx/proxy"
 	"srsx/proxy/session/recovery"
 )
 
@@ -96,5 +97,17 @@ func (w *world) awaitPublisher() time.Duration {
 		}
 
 		w.Now = action.Until
+	}
+}
+
+func TestKickedEncoderHasNoGraceAfterAFailureOfItsOrigin(t *testing.T) {
+	now := time.Now()
+	s := recovery.Snapshot{Started: now.Add(-time.Minute), Bytes: 1, Memory: &recovery.Memory{}, Own: recovery.Origin{FailedAt: now}}
+
+	if !s.DeservesGrace(nil) {
+		t.Error("an encoder that hangs up has no grace")
+	}
+	if s.DeservesGrace(proxy.ErrShowEnded) {
+		t.Error("an encoder whose show was ended has a grace")
 	}
 }

@@ -216,22 +216,67 @@ func TestEndedShowIsOverBeforeItsEncoderHasLeft(t *testing.T) {
 		}()
 		time.Sleep(time.Second)
 
-		guest, err := p.open(t, false)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if !show.Parse(guest.Permit().Show()).IsOver {
-			t.Error("a new guest is admitted to the show that has ended")
+		admitted := make(chan proxy.Session, 1)
+		go func() {
+			guest, _ := p.open(t, false)
+			admitted <- guest
+		}()
+		time.Sleep(time.Second)
+
+		if len(admitted) > 0 {
+			t.Error("a new guest gets to the origin while that still has the encoder")
 		}
 		if hasReturned.Load() {
 			t.Error("EndShow has returned while the origin still has the encoder")
 		}
 
 		encoder.End(nil)
+		p.Release(p.lease)
 		synctest.Wait()
 
 		if !hasReturned.Load() {
 			t.Error("EndShow still waits")
+		}
+		if guest := <-admitted; guest == nil || !show.Parse(guest.Permit().Show()).IsOver {
+			t.Error("the new guest does not wait for the next show")
+		}
+	})
+}
+
+// The placement lags, or a lost encoder has its grace at another peer.
+func TestShowThatWasLockedOnAirCanBeEnded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := startCutOffPeer(t, routing.Config{})
+		begunOpen := lb.Stream{VHost: stream.VHost, App: stream.App, Name: "begun-open"}
+
+		_, err := p.Acquire(t.Context(), lb.Want{Stream: begunOpen, Protocol: lb.RTMP, Publish: true})
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		hadEncoder, _, _ := p.router.EndShow(t.Context(), begunOpen) // this peer's store takes no row
+		if !hadEncoder {
+			t.Error("EndShow reports no encoder")
+		}
+
+		_, err = p.router.Open(t.Context(), proxy.Request{Stream: begunOpen, Protocol: lb.RTMP, Kind: "rtmp", Publish: true})
+		if err != nil || p.shows.Latest(begunOpen).ID == "" {
+			t.Errorf("the next encoder continues the show that was ended: %v", err)
+		}
+	})
+}
+
+func TestEndedShowLeavesNoGrace(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := startCutOffPeer(t, routing.Config{PublisherGrace: time.Minute})
+		encoder, _ := p.open(t, true)
+		p.router.End(p.router.OfStream(stream)[0].ID, proxy.ErrPublisherLost)
+
+		time.AfterFunc(time.Second, func() { encoder.End(nil) })
+		_, _, _ = p.router.EndShow(t.Context(), stream)
+
+		if graces := p.router.Graces(); len(graces) > 0 {
+			t.Errorf("the stream waits for its encoder: %+v", graces)
 		}
 	})
 }

@@ -221,6 +221,7 @@ func (r *Router) EndShow(ctx context.Context, stream lb.Stream) (hadEncoder bool
 		return false, gaps, fmt.Errorf("%w: this stream reaches its origin without srsx, so it has no shows; publish it to a peer", lb.ErrNotFound)
 	}
 
+	wasPublished := r.gate.isPublished(stream) // its peer may end the encoder as soon as it hears of the row
 	err = r.config.Shows.Close(ctx, stream)
 
 	ctx, cancel := context.WithTimeout(ctx, renewalTime)
@@ -228,7 +229,9 @@ func (r *Router) EndShow(ctx context.Context, stream lb.Stream) (hadEncoder bool
 
 	replies, gaps := callEndShow.Collect(ctx, r.config.Group.All(), stream)
 
-	return slices.ContainsFunc(replies, func(reply group.Reply[bool]) bool { return reply.Answer }), gaps, err
+	hadEncoder = wasPublished || slices.ContainsFunc(replies, func(reply group.Reply[bool]) bool { return reply.Answer })
+
+	return hadEncoder, gaps, err
 }
 
 // answerEndShow waits until the encoder is gone. Until then, its origin gives the last pictures to a new viewer.
@@ -238,7 +241,7 @@ func (r *Router) answerEndShow(ctx context.Context, stream lb.Stream) (hadEncode
 		r.End(e.ID, proxy.ErrShowEnded)
 	}
 
-	r.endGrace(stream, func(*Grace) bool { return true })
+	defer r.endGrace(stream, func(*Grace) bool { return true }) // last, because an encoder may be lost just now
 
 	for _, e := range encoders {
 		err := r.AwaitEnd(ctx, e.ID)

@@ -109,7 +109,9 @@ func (r *Register) noteBreak(ctx context.Context, key string, at time.Time) {
 
 // Close ends the latest show of a stream, so that any encoder begins a new one. It returns the error of the log.
 func (r *Register) Close(ctx context.Context, stream lb.Stream) error {
-	if r == nil || r.Latest(stream) == (Show{}) {
+	isKnown := r.Latest(stream) != (Show{})
+	isLockedOnAir := r.IsGuarded(stream) && r.store.Tables().Len() < maxRows // its show has begun without a row
+	if !isKnown && !isLockedOnAir {
 		return nil
 	}
 
