@@ -164,3 +164,7 @@ func (f Fleet) Features() []string {
 	slices.Sort(features)
 	return features
 }
+
+// SRSHostForTS is the [Dialect.TSHost] of SRS, a vhost in docs/deploy/srs.conf. A vhost has one mount, so it serves either
+// FLV or TS.
+const SRSHostForTS = "ts.srsx"

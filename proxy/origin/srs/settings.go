@@ -2,9 +2,6 @@ package srs
 
 import "srsx/proxy/origin/kind"
 
-// tsVHost serves HTTP-TS in docs/deploy/srs.conf. A vhost has one mount, so it serves either FLV or TS.
-const tsVHost = "ts.srsx"
-
 // settingFor names what srs.conf needs for a format. The srs.conf that SRS ships has only FLV.
 func settingFor(format kind.Format) string {
 	switch format {
@@ -13,7 +10,7 @@ func settingFor(format kind.Format) string {
 	case kind.HLS:
 		return "srs.conf needs hls { enabled on; } with hls_path at the dir of http_server, and the stream needs regular key frames"
 	case kind.TS:
-		return "srs.conf needs http_remux with mount [vhost]/[app]/[stream].ts, or beside FLV the vhost " + tsVHost + " of srsx's own srs.conf"
+		return "srs.conf needs http_remux with mount [vhost]/[app]/[stream].ts, or beside FLV the vhost " + kind.SRSHostForTS + " of srsx's own srs.conf"
 	case kind.WebRTC:
 		return "srs.conf needs rtc { enabled on; rtmp_to_rtc on; }, unless its on_play hook or the offer's codecs are the cause"
 	default:

@@ -32,7 +32,7 @@ func (Kind) Streams(ctx context.Context, c kind.Client, add func(kind.Stream)) (
 	}
 	err := list.Read(ctx, c, func(entry listEntry) {
 		vhost, _, _ := strings.Cut(entry.URL, "/")
-		if !entry.Publish.Active || vhost == tsVHost {
+		if !entry.Publish.Active || vhost == kind.SRSHostForTS {
 			return
 		}
 		if path, ok := PathOf(entry.App, entry.Name); ok {

@@ -40,6 +40,10 @@ func (v VHosts) Identify(a Address) (Target, error) {
 	if err != nil {
 		return t, err
 	}
+	if t.namesTSHost() {
+		return Target{}, errTSHost
+	}
+
 	if _, isFile := a.(HTTP); !isFile {
 		t.doubt(checkFolders(t.Written.App))
 		v.addVHostOfFolder(&t)
