@@ -16,9 +16,10 @@ var errNoFLV = proxy.Refusal{
 	Status: http.StatusNotFound, Reason: "this kind of origin has no HTTP-FLV; play HLS, or use a peer with -role edge or both",
 }
 
-// wanted is a stream in one format. The zero value is for a request that is repeated.
+// wanted is a stream in one format. A request that is repeated has no ext.
 type wanted struct {
 	adviser *advice.Adviser // may be nil
+	tsHost  *TSHost         // in a repeated request: nil unless it goes there
 	stream  lb.Stream
 	ext     string
 }
@@ -30,6 +31,10 @@ func (b wanted) format() kind.Format {
 // request asks the session's origin for the body. If the origin has the stream but not this format, it
 // tries the origin's host for HTTP-TS, and then returns a refusal that names the missing setting.
 func (b wanted) request(ctx context.Context, client *http1.Client, session proxy.Session, request *http1.OriginRequest) (*http1.Response, error) {
+	if b.ext == "" && b.tsHost != nil {
+		return b.tsHost.request(ctx, client, session, b.stream, request)
+	}
+
 	response, err := client.Stream(ctx, session, request)
 	if err != nil || b.format() == "" {
 		return response, err
@@ -45,7 +50,7 @@ func (b wanted) request(ctx context.Context, client *http1.Client, session proxy
 		if host := b.adviser.TSHost(ctx, session.Origin(), b.stream); host != "" {
 			response.Close()
 			request.SetHost(host)
-			response, err = client.Stream(ctx, session, request)
+			response, err = b.tsHost.request(ctx, client, session, b.stream, request)
 		}
 	}
 	switch {

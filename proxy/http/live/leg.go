@@ -43,7 +43,7 @@ func (v *viewer) Open(ctx context.Context, origin lb.Origin, u follow.Upstream) 
 	if opaque {
 		return nil, errOpaque
 	}
-	response, err := openStream(ctx, v.server.Client, follow.At(v.session, origin), http1.Repeat(v.request), wanted{})
+	response, err := openStream(ctx, v.server.Client, follow.At(v.session, origin), http1.Repeat(v.request), v.repeated())
 	if err != nil {
 		return nil, err
 	}
@@ -55,6 +55,14 @@ func (v *viewer) Open(ctx context.Context, origin lb.Origin, u follow.Upstream) 
 	l.begin(v.ext, response)
 	l.attach(response.Detach())
 	return l, nil
+}
+
+func (v *viewer) repeated() wanted {
+	if v.atTSHost == nil {
+		return wanted{}
+	}
+
+	return wanted{tsHost: v.server.TSHost, stream: *v.atTSHost}
 }
 
 // End implements [follow.Protocol].

@@ -17,6 +17,8 @@ func (s *Server) serveRelayed(w *http1.Writer, r *http1.Request, session proxy.S
 	request := s.Client.Forward(r, query)
 	request.Header.Set(hop.Header, hop.AddPass(request.Header.Get(hop.Header), hop.PassOf(session.Context())))
 
+	ownHost := request.Host
+
 	var response *http1.Response
 	stop, err := follow.OpenFirst(session.Context(), session, func(ctx context.Context, abort context.CancelCauseFunc) (err error) {
 		response, err = openAbortable(ctx, abort, s.Client, session, request, b)
@@ -38,6 +40,10 @@ func (s *Server) serveRelayed(w *http1.Writer, r *http1.Request, session proxy.S
 		session.End(http1.StatusError(response.Status))
 	case isEndless(response) && r.Method == http.MethodGet:
 		v := &viewer{server: s, session: session, request: request.Encoded(), ext: b.ext}
+		if request.Host != ownHost {
+			v.atTSHost = new(b.stream)
+		}
+
 		v.out.chunked = response.Chunked && r.ProtoAtLeast(1, 1)
 		w.Header = response.AppendHeader(w.Header)
 		bodyErr := v.sendHead(w, response)

@@ -22,6 +22,7 @@ import (
 type Source struct {
 	Client  *http1.Client
 	Adviser *advice.Adviser // optional
+	TSHost  *TSHost
 }
 
 // Open implements [edge.Source].
@@ -30,7 +31,7 @@ func (s Source) Open(ctx context.Context, session proxy.Session, ask edge.Reques
 	path := "/" + ask.Upstream.App + "/" + ask.Upstream.Name + ".ts"
 	request := s.Client.Pull(ask.Upstream, &url.URL{Path: identify.Unescape(path), RawPath: path}, ask.Query, ask.Hops)
 	for try := 1; ; try++ {
-		response, err := openStream(ctx, s.Client, session, request, wanted{s.Adviser, ask.Stream, ".ts"})
+		response, err := openStream(ctx, s.Client, session, request, wanted{s.Adviser, s.TSHost, ask.Stream, ".ts"})
 		if err == nil {
 			return newFeed(response)
 		}

@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/panics"
 	"srsx/proxy/session/failover"
@@ -22,11 +23,12 @@ import (
 // viewer relays a live body to one player, on the engine's sockets. It is the [follow.Protocol] of its
 // session.
 type viewer struct {
-	server  *Server
-	request string // see [http1.Repeat]
-	ext     string
-	release func()        // frees the player's place at the listener
-	session proxy.Session // next to mu, since each frame needs both
+	server   *Server
+	request  string // see [http1.Repeat]
+	ext      string
+	atTSHost *lb.Stream    // what the request asks of that host; nil: it goes to the player's own
+	release  func()        // frees the player's place at the listener
+	session  proxy.Session // next to mu, since each frame needs both
 
 	mu       sync.Mutex // guards what follows; the methods need it unless they take it
 	client   relay.Socket
