@@ -117,8 +117,8 @@ func (p promises) to(v *viewer, s *show) (sum limits) {
 			sum.repeated += 250 * time.Millisecond
 		}
 		if s.uses(realorigin.MediaMTX) && slices.Contains([]string{crashRow, hangRow, encoderRow, udpEncoderRow}, row) {
-			sum.loss += analysisTime
-			sum.pause += analysisTime
+			sum.loss += gop // its viewers miss the first key frame; see analysisTime
+			sum.pause += gop
 			keepsTracks := s.terminates && changesOrigins
 			sum.reconnects = sum.reconnects || (v.protocol == srt && s.encoder == webRTC && !keepsTracks)
 		}
