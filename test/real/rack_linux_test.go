@@ -142,11 +142,28 @@ func (h *rackHost) boot() {
 
 	h.srs = h.start("cd /var/lib/srs; mkdir -p objs; exec '" + h.rack.srs.Path + "' -c /etc/srs.conf")
 	h.keepalived = h.start("rm -f *.pid; exec keepalived --dont-fork --log-console --vrrp -f /etc/keepalived/keepalived.conf -p $PWD/main.pid -r $PWD/vrrp.pid")
+	h.keepLog("srs", h.srs)
+	h.keepLog("keepalived", h.keepalived)
+
 	h.startPeer()
 }
 
 func (h *rackHost) startPeer() {
 	h.srsx = h.start("exec srsx agent -config /etc/srsx/srsx.yaml -data-dir /var/lib/srsx -node $(hostname)")
+	h.keepLog("srsx", h.srsx)
+}
+
+// keepLog saves all output of a program as an artifact. A failed test prints only its end, which is of a later event.
+func (h *rackHost) keepLog(name string, p *peertest.Process) {
+	t := h.rack.t
+	file := logOf(t, fmt.Sprintf("%s-%s-%s", h.name, name, time.Now().Format("150405")))
+
+	t.Cleanup(func() {
+		err := os.WriteFile(file, []byte(p.Output()), 0o600)
+		if err != nil {
+			t.Error(err)
+		}
+	})
 }
 
 // losePower takes the link down first, so that no packet tells the others.
