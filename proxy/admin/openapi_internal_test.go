@@ -40,6 +40,29 @@ func TestOpenAPIFileIsCurrent(t *testing.T) {
 	}
 }
 
+func TestOpenAPIDescribesEachParameter(t *testing.T) {
+	var file struct {
+		Paths map[string]map[string]struct {
+			Parameters []struct{ Name string }
+		}
+	}
+
+	err := json.Unmarshal(openAPI, &file)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for path, operations := range file.Paths {
+		for _, o := range operations {
+			for _, parameter := range o.Parameters {
+				if parameterTexts[parameter.Name] == "" {
+					t.Errorf("%s: add %s to parameterTexts", path, parameter.Name)
+				}
+			}
+		}
+	}
+}
+
 // requiredFields lists what a request must have, by the name of its schema.
 var requiredFields = map[string][]string{
 	"KeyRequest": {"stream"}, "OpenRequest": {"stream"}, "PreviewRequest": {"stream"}, "SignRequest": {"stream"}, "MoveRequest": {"origin"},
@@ -165,13 +188,14 @@ func (s schemas) operation(o operation, path string, row documented) object {
 
 	var parameters []object
 	for _, found := range regexp.MustCompile(`\{(\w+)\}`).FindAllStringSubmatch(path, -1) {
-		parameters = append(parameters, object{"name": found[1], "in": "path", "required": true, "schema": object{"type": "string"}})
+		name := found[1]
+		parameters = append(parameters, object{"name": name, "in": "path", "required": true, "description": parameterTexts[name], "schema": object{"type": "string"}})
 	}
 	for declared := range strings.FieldsSeq(o.query) {
 		name, kind, _ := strings.Cut(declared, ":")
-		parameter := object{"name": name, "in": "query", "schema": object{"type": cmp.Or(kind, "string")}}
+		parameter := object{"name": name, "in": "query", "description": parameterTexts[name], "schema": object{"type": cmp.Or(kind, "string")}}
 		if kind == "boolean" && name != "foreign" {
-			parameter["description"] = "Send true, or omit it for false."
+			parameter["description"] = parameterTexts[name] + " Send true, or omit it for false."
 		}
 		parameters = append(parameters, parameter)
 	}
