@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"net/http"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"srsx/test/kit/agenttest"
 	"srsx/test/kit/mediatest"
 	"srsx/test/kit/origintest"
+	"srsx/test/kit/waittest"
 )
 
 // tsVHost is SRS's vhost for HTTP-TS. It has an earlier show in its cache until it sends a key frame of the present one.
@@ -117,4 +119,36 @@ func TestGuestGetsNoEarlierShowFromTheHostForTSOfTheNextOrigin(t *testing.T) {
 		requirePresent(1)
 	}
 	requirePresent(30)
+}
+
+func TestGuestGetsNoEarlierShowFromTheHostForTSOnItsSecondTry(t *testing.T) {
+	t.Parallel()
+
+	var next tsVHost
+	var isAsked atomic.Bool
+	hang := func(w http.ResponseWriter, r *http.Request) bool {
+		if r.Host != "ts.srsx" {
+			return next.serve(w, r)
+		}
+
+		isAsked.Store(true)
+		<-r.Context().Done()
+
+		return true
+	}
+
+	p := agenttest.Start(t, agenttest.Options{Config: "access: {play: [{keys: [ticket-of-a-guest]}]}"})
+	failing := p.StartOrigin(t, origintest.Config{Server: "first", Script: origintest.Script{HTTP: hang}})
+	p.Publish(t, "room")
+	p.StartOrigin(t, origintest.Config{Server: "next", Script: origintest.Script{HTTP: next.serve}})
+
+	var killing sync.WaitGroup
+	defer killing.Wait()
+
+	killing.Go(func() {
+		waittest.Poll(agenttest.Timeout, isAsked.Load)
+		failing.Kill()
+	})
+
+	watchTS(t, p, "/live/room.ts?key=ticket-of-a-guest")(3)
 }

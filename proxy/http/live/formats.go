@@ -19,7 +19,7 @@ var errNoFLV = proxy.Refusal{
 // wanted is a stream in one format. A request that is repeated has no ext.
 type wanted struct {
 	adviser *advice.Adviser // may be nil
-	tsHost  *TSHost         // in a repeated request: nil unless it goes there
+	tsHost  *TSHost
 	stream  lb.Stream
 	ext     string
 }
@@ -31,11 +31,7 @@ func (b wanted) format() kind.Format {
 // request asks the session's origin for the body. If the origin has the stream but not this format, it
 // tries the origin's host for HTTP-TS, and then returns a refusal that names the missing setting.
 func (b wanted) request(ctx context.Context, client *http1.Client, session proxy.Session, request *http1.OriginRequest) (*http1.Response, error) {
-	if b.ext == "" && b.tsHost != nil {
-		return b.tsHost.request(ctx, client, session, b.stream, request)
-	}
-
-	response, err := client.Stream(ctx, session, request)
+	response, err := b.tsHost.request(ctx, client, session, b.stream, request)
 	if err != nil || b.format() == "" {
 		return response, err
 	}

@@ -11,6 +11,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/media/splice"
+	"srsx/proxy/origin/kind"
 	"srsx/proxy/session/failover"
 	"srsx/proxy/session/follow"
 	"srsx/proxy/transport/http1"
@@ -43,7 +44,15 @@ func (v *viewer) Open(ctx context.Context, origin lb.Origin, u follow.Upstream) 
 	if opaque {
 		return nil, errOpaque
 	}
-	response, err := openStream(ctx, v.server.Client, follow.At(v.session, origin), http1.Repeat(v.request), v.repeated())
+
+	request := http1.Repeat(v.request)
+	b := wanted{tsHost: v.server.TSHost}
+	if v.atTSHost != nil {
+		request.Host = kind.SRSHostForTS // as in its text
+		b.stream = *v.atTSHost
+	}
+
+	response, err := openStream(ctx, v.server.Client, follow.At(v.session, origin), request, b)
 	if err != nil {
 		return nil, err
 	}
@@ -55,14 +64,6 @@ func (v *viewer) Open(ctx context.Context, origin lb.Origin, u follow.Upstream) 
 	l.begin(v.ext, response)
 	l.attach(response.Detach())
 	return l, nil
-}
-
-func (v *viewer) repeated() wanted {
-	if v.atTSHost == nil {
-		return wanted{}
-	}
-
-	return wanted{tsHost: v.server.TSHost, stream: *v.atTSHost}
 }
 
 // End implements [follow.Protocol].

@@ -6,6 +6,7 @@ import (
 	"net/http"
 
 	"srsx/proxy"
+	"srsx/proxy/origin/kind"
 	"srsx/proxy/session/follow"
 	"srsx/proxy/transport/freeze"
 	"srsx/proxy/transport/hop"
@@ -16,8 +17,6 @@ import (
 func (s *Server) serveRelayed(w *http1.Writer, r *http1.Request, session proxy.Session, query string, b wanted) error {
 	request := s.Client.Forward(r, query)
 	request.Header.Set(hop.Header, hop.AddPass(request.Header.Get(hop.Header), hop.PassOf(session.Context())))
-
-	ownHost := request.Host
 
 	var response *http1.Response
 	stop, err := follow.OpenFirst(session.Context(), session, func(ctx context.Context, abort context.CancelCauseFunc) (err error) {
@@ -40,7 +39,7 @@ func (s *Server) serveRelayed(w *http1.Writer, r *http1.Request, session proxy.S
 		session.End(http1.StatusError(response.Status))
 	case isEndless(response) && r.Method == http.MethodGet:
 		v := &viewer{server: s, session: session, request: request.Encoded(), ext: b.ext}
-		if request.Host != ownHost {
+		if request.Host == kind.SRSHostForTS {
 			v.atTSHost = new(b.stream)
 		}
 

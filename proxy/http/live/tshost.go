@@ -10,6 +10,7 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/lru"
 	"srsx/proxy/media/splice"
+	"srsx/proxy/origin/kind"
 	"srsx/proxy/session/follow"
 	"srsx/proxy/session/show"
 	"srsx/proxy/transport/http1"
@@ -29,7 +30,7 @@ const (
 	maxKeylessSeconds = 16
 )
 
-// TSHost makes the requests to SRS's vhost for HTTP-TS. It is safe for concurrent use.
+// TSHost keeps earlier shows out of what SRS's vhost for HTTP-TS sends. It is safe for concurrent use.
 type TSHost struct {
 	shows *show.Register
 	fresh lru.Cache[showAtOrigin, struct{}] // that vhost has nothing older
@@ -45,13 +46,17 @@ func NewTSHost(shows *show.Register) *TSHost {
 	return &TSHost{shows: shows, fresh: lru.New[showAtOrigin, struct{}](maxFreshShows)}
 }
 
-// request is [http1.Client.Stream] for a body that has no earlier show. That can take the time between two key frames.
+// request is [http1.Client.Stream] for a body that has no earlier show. At that vhost, it can take the time between two key frames.
 func (h *TSHost) request(
 	ctx context.Context, client *http1.Client, session proxy.Session, stream lb.Stream, request *http1.OriginRequest,
 ) (*http1.Response, error) {
+	if request.Host != kind.SRSHostForTS || request.Method == http.MethodHead {
+		return client.Stream(ctx, session, request)
+	}
+
 	origin := session.Origin()
 	wanted := showAtOrigin{h.shows.Latest(stream).ID, origin.ID}
-	if wanted.show == "" || request.Method == http.MethodHead {
+	if wanted.show == "" {
 		return client.Stream(ctx, session, request)
 	}
 
@@ -95,7 +100,7 @@ func awaitNewCache(body io.Reader) error {
 			seconds++
 		}
 
-		if kind, _ := splice.Classify(m); kind != splice.KeyFrame {
+		if role, _ := splice.Classify(m); role != splice.KeyFrame {
 			continue
 		}
 
