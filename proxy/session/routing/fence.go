@@ -274,9 +274,6 @@ func (g *gate) checkPassage(req *proxy.Request) error {
 	if !req.Publish && (g.mayHaveOrphan(req.Stream) || slices.ContainsFunc(req.Aliases, g.mayHaveOrphan)) {
 		return errOrphaned
 	}
-	if !req.Publish && (g.isClosing(req.Stream) || slices.ContainsFunc(req.Aliases, g.isClosing)) {
-		return errClosing
-	}
 
 	return nil
 }

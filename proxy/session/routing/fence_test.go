@@ -237,8 +237,27 @@ func TestEndedShowIsOverBeforeItsEncoderHasLeft(t *testing.T) {
 		if !hasReturned.Load() {
 			t.Error("EndShow still waits")
 		}
+
+		time.Sleep(300 * time.Millisecond)
+		if len(admitted) > 0 {
+			t.Error("the origin gets no time to notice that the encoder has left")
+		}
 		if guest := <-admitted; guest == nil || !show.Parse(guest.Permit().Show()).IsOver {
 			t.Error("the new guest does not wait for the next show")
+		}
+	})
+}
+
+// After a hot restart, the old process hears of no further show, and its guests still need their pull.
+func TestPullDoesNotWaitForAnEndedShow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := startCutOffPeer(t, routing.Config{})
+		guest, _ := p.open(t, false)
+		_, _, _ = p.router.EndShow(t.Context(), stream)
+
+		_, err := p.router.Open(t.Context(), proxy.Request{Stream: stream, Protocol: lb.RTMP, Kind: proxy.KindPull, Permit: guest.Permit()})
+		if err != nil {
+			t.Error(err)
 		}
 	})
 }

@@ -2,7 +2,6 @@ package routing
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strconv"
 	"sync"
@@ -11,7 +10,6 @@ import (
 	"srsx/lb"
 	"srsx/lb/group"
 	"srsx/lb/jobs"
-	"srsx/proxy"
 	"srsx/proxy/session/identify"
 	"srsx/proxy/session/sessions"
 	"srsx/proxy/session/show"
@@ -25,10 +23,7 @@ import (
 // A peer that misses the call finds the show in the log, or has a fence.
 // HLS has no connection, and checks each response instead.
 
-const (
-	callNextShow = group.Call[nextShow, bool](group.NextShow)
-	callEndShow  = group.Call[lb.Stream, bool](group.EndShow)
-)
+const callNextShow = group.Call[nextShow, bool](group.NextShow)
 
 // nextShow asks a peer or an edge to check its viewers. It answers true when none is left without a permit.
 type nextShow struct {
@@ -208,47 +203,4 @@ func (r *Router) overdue(among []*sessions.Entry) (due []renewal) {
 	}
 
 	return due
-}
-
-// EndShow ends the show of a stream now, and disconnects its encoder. Whichever comes next begins a new show. The error
-// is that of the log; the peers that this one reaches have ended the show even then.
-func (r *Router) EndShow(ctx context.Context, stream lb.Stream) (hadEncoder bool, gaps group.Gaps, err error) {
-	if r.config.Shows.Latest(stream) == (show.Show{}) && !r.gate.isPublished(stream) { // a mistyped name must not look like a success
-		return false, gaps, fmt.Errorf("%w: this peer knows no show of %s", lb.ErrNotFound, r.config.Access.RedactStream(stream).Short())
-	}
-
-	if placement, _, _ := r.Balancer().Lookup(stream); placement.Found() {
-		return false, gaps, fmt.Errorf("%w: this stream reaches its origin without srsx, so it has no shows; publish it to a peer", lb.ErrNotFound)
-	}
-
-	wasPublished := r.gate.isPublished(stream) // its peer may end the encoder as soon as it hears of the row
-	err = r.config.Shows.Close(ctx, stream)
-
-	ctx, cancel := context.WithTimeout(ctx, renewalTime)
-	defer cancel()
-
-	replies, gaps := callEndShow.Collect(ctx, r.config.Group.All(), stream)
-
-	hadEncoder = wasPublished || slices.ContainsFunc(replies, func(reply group.Reply[bool]) bool { return reply.Answer })
-
-	return hadEncoder, gaps, err
-}
-
-// answerEndShow waits until the encoder is gone. Until then, its origin gives the last pictures to a new viewer.
-func (r *Router) answerEndShow(ctx context.Context, stream lb.Stream) (hadEncoder bool, _ error) {
-	encoders := slices.DeleteFunc(r.OfStream(stream), func(e *sessions.Entry) bool { return !e.Request.Publish })
-	for _, e := range encoders {
-		r.End(e.ID, proxy.ErrShowEnded)
-	}
-
-	defer r.endGrace(stream, func(*Grace) bool { return true }) // last, because an encoder may be lost just now
-
-	for _, e := range encoders {
-		err := r.AwaitEnd(ctx, e.ID)
-		if err != nil {
-			return false, err
-		}
-	}
-
-	return len(encoders) > 0, nil
 }

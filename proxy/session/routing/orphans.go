@@ -29,13 +29,6 @@ func (g *gate) mayHaveOrphan(stream lb.Stream) bool {
 	return g.showOf(stream).ID != "" && !g.channels.IsOnDemand(stream) // only a viewer starts that again
 }
 
-var errClosing = fmt.Errorf("%w: the show has been ended, and its encoder has not left yet", lb.ErrUndecided)
-
-// isClosing reports whether the origin may still have the encoder of a show that the operator has ended.
-func (g *gate) isClosing(stream lb.Stream) bool {
-	return g.shows.IsClosed(stream) && g.isPublished(stream) && g.shows.IsGuarded(stream) && g.shows.HadEncoderLately(stream)
-}
-
 // closeFeed notes that a session leaves no orphan. One that ends with its peer may: WebRTC can go on at another peer.
 func (r *route) closeFeed(cause error) {
 	if r.Request.Publish && !errors.Is(cause, proxy.ErrShutdown) {

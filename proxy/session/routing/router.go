@@ -190,6 +190,9 @@ func (r *Router) open(ctx context.Context, s *session) error {
 	s.joinLatestShow()
 	s.contested = s.Request.Publish && (r.gate.isPublished(s.Request.Stream) || s.isOfferedElsewhere(ctx))
 	mayBeginShow, err := r.awaitShowStart(ctx, s)
+	if err == nil {
+		err = r.gate.awaitEndedShow(ctx, &s.Request)
+	}
 	if err != nil {
 		r.leave(s, proxy.Usage{}, s.contested)
 		return err

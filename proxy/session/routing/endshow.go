@@ -1,0 +1,99 @@
+package routing
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"srsx/lb"
+	"srsx/lb/group"
+	"srsx/lb/jobs"
+	"srsx/proxy"
+	"srsx/proxy/session/sessions"
+	"srsx/proxy/session/show"
+)
+
+const callEndShow = group.Call[lb.Stream, bool](group.EndShow)
+
+// originDropTime is how long an origin may still serve a stream after its encoder has left. SRS takes about 50 ms for SRT.
+const originDropTime = 500 * time.Millisecond
+
+var errClosing = fmt.Errorf("%w: the show has been ended, and its encoder has not left yet", lb.ErrUndecided)
+
+// EndShow ends the show of a stream now, and disconnects its encoder. Whichever comes next begins a new show. The error
+// is that of the log; the peers that this one reaches have ended the show even then.
+func (r *Router) EndShow(ctx context.Context, stream lb.Stream) (hadEncoder bool, gaps group.Gaps, err error) {
+	if r.config.Shows.Latest(stream) == (show.Show{}) && !r.gate.isPublished(stream) { // a mistyped name must not look like a success
+		return false, gaps, fmt.Errorf("%w: this peer knows no show of %s", lb.ErrNotFound, r.config.Access.RedactStream(stream).Short())
+	}
+
+	if placement, _, _ := r.Balancer().Lookup(stream); placement.Found() {
+		return false, gaps, fmt.Errorf("%w: this stream reaches its origin without srsx, so it has no shows; publish it to a peer", lb.ErrNotFound)
+	}
+
+	wasPublished := r.gate.isPublished(stream) // its peer may end the encoder as soon as it hears of the row
+	err = r.config.Shows.Close(ctx, stream)
+
+	ctx, cancel := context.WithTimeout(ctx, renewalTime)
+	defer cancel()
+
+	replies, gaps := callEndShow.Collect(ctx, r.config.Group.All(), stream)
+
+	hadEncoder = wasPublished || slices.ContainsFunc(replies, func(reply group.Reply[bool]) bool { return reply.Answer })
+
+	return hadEncoder, gaps, err
+}
+
+// answerEndShow waits until the encoder is gone. Until then, its origin gives the last pictures to a new viewer.
+func (r *Router) answerEndShow(ctx context.Context, stream lb.Stream) (hadEncoder bool, _ error) {
+	encoders := slices.DeleteFunc(r.OfStream(stream), func(e *sessions.Entry) bool { return !e.Request.Publish })
+	for _, e := range encoders {
+		r.End(e.ID, proxy.ErrShowEnded)
+	}
+
+	defer r.endGrace(stream, func(*Grace) bool { return true }) // last, because an encoder may be lost just now
+
+	for _, e := range encoders {
+		err := r.AwaitEnd(ctx, e.ID)
+		if err != nil {
+			return false, err
+		}
+	}
+
+	return len(encoders) > 0, nil
+}
+
+// awaitEndedShow keeps a new viewer away from an origin that may still have a show which the operator has ended. No show
+// is on air then, so the viewer misses nothing. HLS checks each response instead, and the viewers of a pull have waited.
+func (g *gate) awaitEndedShow(ctx context.Context, req *proxy.Request) error {
+	if req.Publish || req.Kind == proxy.KindPull || req.Kind.IsPolled() {
+		return nil
+	}
+
+	holdsForAny := func(test func(lb.Stream) bool) bool {
+		return test(req.Stream) || slices.ContainsFunc(req.Aliases, test)
+	}
+	if !holdsForAny(g.wasEndedLately) {
+		return nil
+	}
+
+	leaving, cancel := context.WithTimeout(ctx, renewalTime)
+	defer cancel()
+
+	for holdsForAny(func(s lb.Stream) bool { return g.wasEndedLately(s) && g.isPublished(s) }) {
+		if !jobs.Sleep(leaving, turnPoll) {
+			return errClosing
+		}
+	}
+
+	if !jobs.Sleep(ctx, originDropTime) {
+		return errClosing
+	}
+
+	return nil
+}
+
+func (g *gate) wasEndedLately(stream lb.Stream) bool {
+	return g.shows.IsClosed(stream) && g.shows.IsGuarded(stream) && g.shows.HadEncoderLately(stream)
+}
