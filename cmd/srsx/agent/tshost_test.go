@@ -52,7 +52,11 @@ func (h *tsVHost) serve(w http.ResponseWriter, r *http.Request) bool {
 func watchTS(t *testing.T, p *agenttest.Peer, path string) (requirePresent func(pictures int)) {
 	t.Helper()
 
-	request, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+p.HTTP+path, http.NoBody)
+	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+p.HTTP+path, http.NoBody)
+	if err != nil {
+		t.Fatal(err)
+	}
+
 	response, err := keepAliveClient.Do(request)
 	if err != nil {
 		t.Fatal(err)
