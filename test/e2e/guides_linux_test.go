@@ -25,6 +25,7 @@ func TestReadmeLeadsToAnEncryptedCluster(t *testing.T) {
 		first := r.at("peer1")
 		r.at("peer2")
 		r.at("peer3")
+		r.bootOrigins()
 		first.run(t, "umask 077; srsx keygen >key; openssl rand -hex 16 >token; scp key token peer2:; scp key token peer3:")
 		r.values["TOKEN"] = strings.TrimSpace(first.run(t, "cat token"))
 
@@ -78,6 +79,7 @@ func (r *reader) putOriginsBehindAPeer() (origins []*peertest.Process, encoder *
 	r.open(originsGuide)
 	defer r.finish("## With SRS", "## With MediaMTX")
 
+	r.bootOrigins()
 	r.follow("## Start the peer")
 	origins = r.startOrigins()
 	encoder = r.follow("## Check it")[0]
@@ -86,12 +88,23 @@ func (r *reader) putOriginsBehindAPeer() (origins []*peertest.Process, encoder *
 	return origins, encoder
 }
 
-func (r *reader) startOrigins() []*peertest.Process {
+// bootOrigins must come before a peer starts. Go reads /etc/hosts again only after 5 s, so
+// a running peer would not find the new names at once.
+func (r *reader) bootOrigins() {
 	r.at("origin-1")
 	r.at("origin-2")
-	r.trimSRSConf("/usr/share/srsx/srs.conf")
+}
 
-	return r.follow(r.originHeading())
+// startOrigins returns when both origins listen. A peer counts a listed origin as up before that.
+func (r *reader) startOrigins() []*peertest.Process {
+	r.trimSRSConf("/usr/share/srsx/srs.conf")
+	origins := r.follow(r.originHeading())
+
+	for _, name := range []string{"origin-1", "origin-2"} {
+		r.at(name).await(r.t, "ss -Hltn sport = :1935 | grep -q . && echo listens", "listens")
+	}
+
+	return origins
 }
 
 func (r *reader) originHeading() string {
