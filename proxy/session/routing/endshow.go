@@ -4,22 +4,15 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"time"
 
 	"srsx/lb"
 	"srsx/lb/group"
-	"srsx/lb/jobs"
 	"srsx/proxy"
 	"srsx/proxy/session/sessions"
 	"srsx/proxy/session/show"
 )
 
 const callEndShow = group.Call[lb.Stream, bool](group.EndShow)
-
-// originDropTime is how long an origin may still serve a stream after its encoder has left. SRS takes about 50 ms for SRT.
-const originDropTime = 500 * time.Millisecond
-
-var errClosing = fmt.Errorf("%w: the show has been ended, and its encoder has not left yet", lb.ErrUndecided)
 
 // EndShow ends the show of a stream now, and disconnects its encoder. Whichever comes next begins a new show. The error
 // is that of the log; the peers that this one reaches have ended the show even then.
@@ -62,38 +55,4 @@ func (r *Router) answerEndShow(ctx context.Context, stream lb.Stream) (hadEncode
 	}
 
 	return len(encoders) > 0, nil
-}
-
-// awaitEndedShow keeps a new viewer away from an origin that may still have a show which the operator has ended. No show
-// is on air then, so the viewer misses nothing. HLS checks each response instead, and the viewers of a pull have waited.
-func (g *gate) awaitEndedShow(ctx context.Context, req *proxy.Request) error {
-	if req.Publish || req.Kind == proxy.KindPull || req.Kind.IsPolled() {
-		return nil
-	}
-
-	holdsForAny := func(test func(lb.Stream) bool) bool {
-		return test(req.Stream) || slices.ContainsFunc(req.Aliases, test)
-	}
-	if !holdsForAny(g.wasEndedLately) {
-		return nil
-	}
-
-	leaving, cancel := context.WithTimeout(ctx, renewalTime)
-	defer cancel()
-
-	for holdsForAny(func(s lb.Stream) bool { return g.wasEndedLately(s) && g.isPublished(s) }) {
-		if !jobs.Sleep(leaving, turnPoll) {
-			return errClosing
-		}
-	}
-
-	if !jobs.Sleep(ctx, originDropTime) {
-		return errClosing
-	}
-
-	return nil
-}
-
-func (g *gate) wasEndedLately(stream lb.Stream) bool {
-	return g.shows.IsClosed(stream) && g.shows.IsGuarded(stream) && g.shows.HadEncoderLately(stream)
 }

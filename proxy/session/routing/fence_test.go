@@ -237,13 +237,8 @@ func TestEndedShowIsOverBeforeItsEncoderHasLeft(t *testing.T) {
 		if !hasReturned.Load() {
 			t.Error("EndShow still waits")
 		}
-
-		time.Sleep(300 * time.Millisecond)
-		if len(admitted) > 0 {
-			t.Error("the origin gets no time to notice that the encoder has left")
-		}
-		if guest := <-admitted; guest == nil || !show.Parse(guest.Permit().Show()).IsOver {
-			t.Error("the new guest does not wait for the next show")
+		if guest := <-admitted; guest != nil {
+			t.Error("a new guest gets to an origin that may have missed the encoder's end")
 		}
 	})
 }

@@ -190,9 +190,6 @@ func (r *Router) open(ctx context.Context, s *session) error {
 	s.joinLatestShow()
 	s.contested = s.Request.Publish && (r.gate.isPublished(s.Request.Stream) || s.isOfferedElsewhere(ctx))
 	mayBeginShow, err := r.awaitShowStart(ctx, s)
-	if err == nil {
-		err = r.gate.awaitEndedShow(ctx, &s.Request)
-	}
 	if err != nil {
 		r.leave(s, proxy.Usage{}, s.contested)
 		return err
@@ -206,12 +203,15 @@ func (r *Router) open(ctx context.Context, s *session) error {
 		s.SetPermit(admitted.permit(&s.Request))
 	}
 
-	if s.hasBegunShow || hasStartedChannel {
+	hasWaited, err := r.gate.awaitOwnShow(unbounded, &s.Request, timeout)
+	if s.hasBegunShow || hasStartedChannel || hasWaited {
 		ctx, cancel = context.WithTimeout(unbounded, timeout)
 		defer cancel()
 	}
 
-	err = r.place(ctx, s)
+	if err == nil {
+		err = r.place(ctx, s)
+	}
 	if err == nil && s.Request.Publish {
 		err = r.replaceEarlier(ctx, s)
 

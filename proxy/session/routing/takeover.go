@@ -47,7 +47,7 @@ func (s *session) noteSending() {
 		return
 	}
 
-	s.connector.config.Shows.OpenFeed(s.ctx, s.Request.Stream, s.ID)
+	s.connector.config.Shows.OpenFeed(s.ctx, s.Request.Stream, s.ID, s.Started)
 
 	if isAccepted := s.acceptAge == jobs.Never; isAccepted {
 		s.claimShow(s.ctx)

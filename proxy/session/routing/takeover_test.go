@@ -49,7 +49,10 @@ func openTheatre(t *testing.T, store lb.Store, publish ...access.Rule) theatre {
 		time.Sleep(time.Minute) // for the last checks
 		_ = balancer.Close()
 	})
-	requireErr(t, "Register", balancer.Register(t.Context(), lb.Registration{Origin: routertest.StaticOrigin("x", "x:1935", "")}), nil)
+
+	origin := routertest.StaticOrigin("x", "x:1935", "")
+	origin.Endpoints.SRT = []string{"udp://x:10080"}
+	requireErr(t, "Register", balancer.Register(t.Context(), lb.Registration{Origin: origin}), nil)
 
 	peers := group.New("p", "p")
 	shows := show.NewRegister(store, peers, allGuarded{}, slog.New(slog.DiscardHandler))

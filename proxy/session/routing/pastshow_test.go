@@ -1,0 +1,122 @@
+package routing_test
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"srsx/lb"
+	"srsx/proxy"
+)
+
+// connectGuest returns how long a new viewer was held before it could reach the origin.
+func (h theatre) connectGuest() (time.Duration, error) {
+	req := request()
+	req.Publish = false
+	req.Query = "key=k"
+
+	began := time.Now()
+	_, err := h.router.Open(h.t.Context(), req)
+
+	return time.Since(began), err
+}
+
+// withGuestAfter runs a show for a minute. It then lets a test end that show, and checks what a new guest gets.
+func withGuestAfter(t *testing.T, want error, minWait, maxWait time.Duration, end func(h theatre, encoder proxy.Session)) {
+	t.Helper()
+
+	synctest.Test(t, func(t *testing.T) {
+		h := openTheatre(t, newStore(t))
+		encoder, _ := h.perform("")
+		time.Sleep(time.Minute)
+
+		end(h, encoder)
+
+		waited, err := h.connectGuest()
+		requireErr(t, "the guest", err, want)
+		if waited < minWait || waited > maxWait {
+			t.Errorf("the guest waits for %v; want %v to %v", waited, minWait, maxWait)
+		}
+	})
+}
+
+// The origin may have missed the end of the last encoder, and would give its pictures to each new viewer.
+func TestNewGuestWaitsWhileTheOriginMayHaveThePastShow(t *testing.T) {
+	const placeTimeout = 5 * time.Second
+
+	endShow := func(h theatre, encoder proxy.Session) {
+		time.AfterFunc(time.Millisecond, func() { encoder.End(nil) })
+		_, _, err := h.router.EndShow(h.t.Context(), stream)
+		requireErr(h.t, "EndShow", err, nil)
+	}
+
+	bySRT := func(h theatre, encoder proxy.Session) {
+		encoder.End(nil)
+		time.Sleep(time.Minute)
+
+		req := request()
+		req.Protocol = lb.SRT
+		next, err := h.router.Open(h.t.Context(), req)
+		requireErr(h.t, "the SRT encoder", err, nil)
+		next.End(nil)
+	}
+
+	for name, c := range map[string]struct {
+		end              func(theatre, proxy.Session)
+		want             error
+		minWait, maxWait time.Duration
+	}{
+		"the show goes on":         {func(theatre, proxy.Session) {}, nil, 0, 0},
+		"its encoder stops by TCP": {func(_ theatre, encoder proxy.Session) { encoder.End(nil) }, nil, 0, 0},
+		"its encoder stops by UDP": {bySRT, nil, 3 * time.Second, placeTimeout},
+		"the leader then finds it at the origin": {
+			func(h theatre, encoder proxy.Session) {
+				bySRT(h, encoder)
+				time.AfterFunc(3*time.Second, h.findOrphan)
+			},
+			lb.ErrUndecided, placeTimeout, placeTimeout,
+		},
+		"the operator ends it": {endShow, lb.ErrUndecided, placeTimeout, placeTimeout},
+		"the operator has ended it a minute ago": {
+			func(h theatre, encoder proxy.Session) {
+				endShow(h, encoder)
+				time.Sleep(time.Minute)
+			},
+			nil, 0, 0,
+		},
+		"the operator ends it a minute after its encoder": {
+			func(h theatre, encoder proxy.Session) {
+				encoder.End(nil)
+				time.Sleep(time.Minute)
+				endShow(h, encoder)
+			},
+			nil, 0, 0,
+		},
+		"the origin refuses the next encoder": {
+			func(h theatre, encoder proxy.Session) {
+				encoder.End(nil)
+				next, err := h.publish("")
+				requireErr(h.t, "the next encoder", err, nil)
+				next.End(proxy.ErrRefused)
+			},
+			lb.ErrUndecided, placeTimeout, placeTimeout,
+		},
+		"the origin takes the next encoder": {
+			func(h theatre, encoder proxy.Session) {
+				endShow(h, encoder)
+				h.perform("")
+			},
+			nil, 500 * time.Millisecond, 2 * time.Second,
+		},
+		"the next encoder comes a minute later": {
+			func(h theatre, encoder proxy.Session) {
+				encoder.End(nil)
+				time.Sleep(time.Minute)
+				h.perform("")
+			},
+			nil, 0, 0,
+		},
+	} {
+		t.Run(name, func(t *testing.T) { withGuestAfter(t, c.want, c.minWait, c.maxWait, c.end) })
+	}
+}
