@@ -46,6 +46,7 @@ type Request struct {
 	serial  uint64 // of the pull, from 1
 	surplus bool   // see maxVariants
 	login   string // a digest; only viewers with the same one share the pull
+	show    string // that the viewer is admitted to; upstream may refuse a pull only because the next has not begun
 }
 
 // pullKey is equal for the viewers that may share a pull.
@@ -179,20 +180,21 @@ func (p *Pulls[S]) Join(ctx context.Context, permit *proxy.Permit, req Request, 
 
 	req.Upstream = cmp.Or(req.Upstream, req.Stream)
 	req.Page, _, _ = strings.Cut(req.Page[:min(len(req.Page), maxPage)], "?") // parameters may hold tokens
+	req.show = permit.Show()
 
 	first, second := p.attemptsOf(req)
-	s, err := p.joinAs(ctx, permit.Show(), first, enter)
+	s, err := p.joinAs(ctx, first, enter)
 	if err != nil && ctx.Err() == nil && second.login != first.login {
-		return p.joinAs(ctx, permit.Show(), second, enter)
+		return p.joinAs(ctx, second, enter)
 	}
 	return s, err
 }
 
 // joinAs is Join for the request that goes upstream.
-func (p *Pulls[S]) joinAs(ctx context.Context, admittedTo string, req Request, enter func(S) (leave func(), err error)) (*Subscription[S], error) {
+func (p *Pulls[S]) joinAs(ctx context.Context, req Request, enter func(S) (leave func(), err error)) (*Subscription[S], error) {
 	const tries = 3
 	for try := 1; ; try++ {
-		s, err := p.join(ctx, admittedTo, req, enter)
+		s, err := p.join(ctx, req, enter)
 		if err != nil {
 			return nil, err
 		}
@@ -206,14 +208,14 @@ func (p *Pulls[S]) joinAs(ctx context.Context, admittedTo string, req Request, e
 			return s, nil
 		}
 		s.Leave()
-		// Retry if upstream may only have refused another viewer's credentials.
+		// Retry if upstream may only have refused another viewer's credentials or show.
 		if ctx.Err() != nil || try == tries || s.pull.req.key() == req.key() {
 			return nil, err
 		}
 	}
 }
 
-func (p *Pulls[S]) join(ctx context.Context, admittedTo string, req Request, enter func(S) (leave func(), err error)) (*Subscription[S], error) {
+func (p *Pulls[S]) join(ctx context.Context, req Request, enter func(S) (leave func(), err error)) (*Subscription[S], error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.closed {
@@ -221,7 +223,7 @@ func (p *Pulls[S]) join(ctx context.Context, admittedTo string, req Request, ent
 	}
 
 	entry := p.open[req.pullKey()]
-	if entry != nil && entry.mayHaveOtherShow(admittedTo) {
+	if entry != nil && entry.mayHaveOtherShow(req.show) {
 		entry.retire()
 		entry = nil
 	}
@@ -247,7 +249,7 @@ func (p *Pulls[S]) join(ctx context.Context, admittedTo string, req Request, ent
 		return nil, err
 	}
 
-	entry.admittedTo = admittedTo
+	entry.admittedTo = req.show
 	entry.addViewer()
 	p.counts.joined++
 	return &Subscription[S]{pull: entry, leave: sync.OnceFunc(func() {

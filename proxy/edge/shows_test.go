@@ -74,3 +74,18 @@ func TestEarlyAndLateGuestsShareOnePull(t *testing.T) {
 		}
 	})
 }
+
+func TestRefusalBetweenTwoShowsDoesNotHoldForTheNext(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e, up := startEdge(t)
+		up.refuse(proxy.ErrNextShow)
+
+		_, err := e.Watch(t.Context(), proxy.IssuePermit(proxy.Grant{Stream: cam}, false, ".over"), edge.Request{Stream: cam})
+		if err == nil {
+			t.Fatal("the early viewer is not refused")
+		}
+
+		up.refuse(nil)
+		watchShow(t, e, showFromNow())
+	})
+}
