@@ -27,7 +27,7 @@ func TcURL(r proxy.Request) string {
 	if r.Protocol == lb.RTC {
 		scheme = "webrtc"
 	}
-	return cmp.Or(r.TcURL, scheme+"://"+r.Host+"/"+r.Stream.App)
+	return cmp.Or(r.TcURL, scheme+"://"+cmp.Or(r.Host, r.Stream.VHost)+"/"+r.Stream.App)
 }
 
 // ClientType returns the type of a client in the hooks of SRS 8, such as flv-play.

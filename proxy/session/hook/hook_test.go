@@ -350,6 +350,22 @@ func TestRefusedPublisherCausesNoUnpublish(t *testing.T) {
 	}
 }
 
+// A stream ID of SRT need not name a host.
+func TestAddressWithoutAHostGetsItsVhost(t *testing.T) {
+	s := newServer(t, respond(200, "0"))
+	r := request(func(r *proxy.Request) {
+		r.Protocol = lb.SRT
+		r.TcURL = ""
+		r.Host = ""
+	})
+
+	_, _ = open(t, hook.Config{OnPlay: []string{s.URL}}).Admit(t.Context(), 1, r)
+
+	if got := s.calls("on_play")[0]["tcUrl"]; got != "srt://__defaultVhost__/live" {
+		t.Errorf("tcUrl = %q", got)
+	}
+}
+
 func TestFormatOfSRSDependsOnTheProtocol(t *testing.T) {
 	for _, c := range []struct {
 		protocol          lb.Protocol
