@@ -29,7 +29,7 @@ func connections(b *testing.B, r *report) {
 func connect(b *testing.B, c *relayTable, kind loadtest.Kind) {
 	b.Helper()
 	d := loadtest.Start(b)
-	cost := comparison{what: kind.String(), unit: "us of a core to connect"}
+	cost := comparison{what: kind.String(), unit: "us of a core to connect", quote: quoted("a new session at a proxy", nginx, haproxy)}
 	first := comparison{what: kind.String(), unit: "median ms to the first frame"}
 	held := comparison{what: kind.String(), unit: "KB of memory", wanted: []target{{limit: 6}}}
 	if kind == loadtest.FLV {

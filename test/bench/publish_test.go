@@ -122,7 +122,7 @@ func (r *report) checkComplete(parts []part) error {
 // blocks returns all generated text.
 func (r *report) blocks(parts []part, commit string) []pageBlock {
 	const legend = " Below 1, srsx needs less.\n" +
-		"Each figure is a row of the page on performance. The last is the worst beside another program, for running streams.\n\n"
+		"Each figure is a row of the page on performance. The last is the worst beside another program.\n\n"
 
 	source := fmt.Sprintf("`make bench` measured these figures at %s, on %d cores.", commit, runtime.NumCPU())
 	headlines := markdownTable([]string{"job", "load", "CPU time of srsx"}, r.headlines())
