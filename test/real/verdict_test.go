@@ -225,7 +225,26 @@ func (s *show) losesKeptSegments() bool {
 		return true
 	}
 
-	return s.has(killPeer, stopPeer) && s.has(killOrigin, hangOrigin, restartOrigin, drain, move)
+	return s.losesOriginAtHotRestart() || (s.has(killPeer, stopPeer) && s.has(killOrigin, hangOrigin, restartOrigin, drain, move))
+}
+
+// losesOriginAtHotRestart reports whether an origin fails before the new process has fetched its segments again.
+func (s *show) losesOriginAtHotRestart() bool {
+	const reloadTime = 2 * time.Second // of a playlist
+
+	sinceRestart := reloadTime
+	for _, e := range s.events {
+		sinceRestart += e.after
+
+		switch {
+		case e.action == hotRestart:
+			sinceRestart = 0
+		case sinceRestart < reloadTime && slices.Contains([]action{killOrigin, hangOrigin, restartOrigin}, e.action):
+			return true
+		}
+	}
+
+	return false
 }
 
 // restartsOfOwnPeer is another: links change after a restart. A viewer sees that only if it has sent no request
