@@ -91,6 +91,39 @@ func TestViewerWithAnExpiredAddressOutlivesItsPeer(t *testing.T) {
 	}
 }
 
+// The second peer has missed the viewer's visit, as after its own restart.
+func TestPeerThatStopsPassesOnItsViewersWithExpiredAddresses(t *testing.T) {
+	t.Parallel()
+
+	config := publishedOrigin(t) + accessRules
+	leader := peertest.Start(t, peertest.Options{Config: config, Flags: []string{"-bootstrap-expect", "1"}})
+	join := func(node string) *peertest.Peer {
+		p := peertest.Start(t, peertest.Options{Node: node, Config: config, Flags: []string{"-non-voter", "-retry-join", leader.Gossip}})
+		p.AwaitOrigins(t, 1)
+
+		return p
+	}
+	first := join("peer2")
+
+	signed := signAt(t, leader, "live/cam", "-for", "6s")
+	play := func(p *peertest.Peer) error {
+		return admitted(t, "http://"+p.HTTP+"/live/cam.flv?"+signed.Query, http.Header{})
+	}
+	if err := play(first); err != nil {
+		t.Fatal(err)
+	}
+	time.Sleep(time.Until(signed.Expires) + time.Second)
+
+	second := join("peer3")
+	first.Signal(t, os.Interrupt)
+	first.Code(t, time.Minute)
+	leader.Kill()
+
+	if err := play(second); err != nil {
+		t.Errorf("the viewer gets %v", err)
+	}
+}
+
 func TestSamplesOfTheAccessPageWork(t *testing.T) {
 	t.Parallel()
 	p := peertest.Start(t, peertest.Options{Config: publishedOrigin(t) + accessRules})

@@ -183,6 +183,9 @@ func (a *agent) shutdown(ctx, forced context.Context, how stopRequest) error {
 	defer stop()
 	defer context.AfterFunc(forced, stop)()
 	_ = a.router.Wait(closing)
+
+	a.guard.PassOnVisits(forced)
+
 	return backend.ErrStopped
 }
 

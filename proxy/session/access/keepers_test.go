@@ -110,3 +110,17 @@ func TestViewerReconnectsAtAPeerThatHasJustStarted(t *testing.T) {
 		expect(t, f.guards["peer1"], play(address, viewer(1)), "expired")
 	})
 }
+
+func TestVisitsOutlastARollingRestart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(2)
+		f.hung.Store("peer1", true) // so it knows nothing, as after its restart
+		address := f.admit(t, 1)
+		f.hung.Clear()
+
+		f.guards["peer0"].PassOnVisits(t.Context())
+		f.hung.Store("peer0", true)
+
+		expect(t, f.guards["peer1"], play(address, viewer(0)), "")
+	})
+}

@@ -162,7 +162,7 @@ func (g *Guard) Run(ctx context.Context, open func() []sessions.Info) error {
 	}
 
 	jobs.Run(ctx, jobs.Job{
-		Name: "access.visits", Next: untilRenewal, Wake: g.visits.changed,
+		Name: "access.visits", Next: untilRenewal, Wake: g.visits.changed, Pause: announceInterval,
 		Do: jobs.Func(func(ctx context.Context) {
 			if untilRenewal() <= 0 {
 				renewed = time.Now()
@@ -175,6 +175,10 @@ func (g *Guard) Run(ctx context.Context, open func() []sessions.Info) error {
 
 	return nil
 }
+
+// PassOnVisits is for a peer that stops. In a rolling restart, the others may have forgotten all visits since their last
+// renewal. It takes a second at most.
+func (g *Guard) PassOnVisits(ctx context.Context) { g.announce(ctx, g.visits.current()) }
 
 // announce sends visits to their keepers, or to all peers. The next renewal makes up for a lost message.
 func (g *Guard) announce(ctx context.Context, list []notice) {
@@ -204,8 +208,6 @@ func (g *Guard) announce(ctx context.Context, list []notice) {
 			send(peers.Only(keeper), notices)
 		}
 	}
-
-	jobs.Sleep(ctx, announceInterval)
 }
 
 func byKeeper(points []point, list []notice) map[group.Member][]notice {
