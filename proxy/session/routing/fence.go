@@ -167,7 +167,11 @@ func (f *showFence) noteContact(period time.Duration) {
 }
 
 func (r *Router) answerShowsOnAir(group.Nothing) showsOnAir {
-	streams := r.graces.streams()
+	var streams []lb.Stream
+	if r.gate.fence.Load() == nil { // otherwise the other side may begin the next show during a grace
+		streams = r.graces.streams()
+	}
+
 	for _, e := range r.All() {
 		if e.Request.Publish && e.Bytes() > 0 && checkEncoder(e) == nil { // without bytes, the origin may yet refuse it
 			streams = append(streams, e.Request.Stream)

@@ -141,10 +141,15 @@ func TestLeaderHasAFenceIfTheOtherMayWorkAlone(t *testing.T) {
 			t.Errorf("a viewer of an unknown publisher gets %v", err)
 		}
 
+		if _, err := p.open(t, true); !errors.Is(err, lb.ErrUndecided) {
+			t.Errorf("an encoder that would take that one's place gets %v", err)
+		}
+
+		time.AfterFunc(2*time.Second, func() { p.publisher.Store(new("")) })
 		began := time.Now()
 		encoder, err := p.open(t, true)
-		if err != nil || time.Since(began) < 3*time.Second {
-			t.Fatalf("the next encoder gets %v after %v; want it to wait for the other fence", err, time.Since(began))
+		if err != nil || time.Since(began) < 5*time.Second {
+			t.Fatalf("the next encoder gets %v after %v; want it to wait for the end of the last, and then for the other fence", err, time.Since(began))
 		}
 
 		encoder.Count(1, 0)
@@ -154,11 +159,34 @@ func TestLeaderHasAFenceIfTheOtherMayWorkAlone(t *testing.T) {
 	})
 }
 
+// The other side lets the next encoder wait for less than a grace.
+func TestGraceGivesNoPassageThroughAFence(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := startCutOffPeer(t, routing.Config{ServesAlone: true, PublisherGrace: time.Minute})
+		p.publisher.Store(new(""))
+
+		encoder, _ := p.open(t, true)
+		encoder.Count(1, 0)
+		guest, err := p.open(t, false)
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		encoder.End(proxy.ErrPublisherLost)
+		time.Sleep(2 * time.Second)
+
+		if len(p.router.Graces()) == 0 || guest.Context().Err() == nil {
+			t.Errorf("the graces are %v, and the guest has ended with %v", p.router.Graces(), context.Cause(guest.Context()))
+		}
+	})
+}
+
 func TestBreakHoldsBehindAFence(t *testing.T) {
 	for away, continues := range map[time.Duration]bool{30 * time.Second: true, 90 * time.Second: false} {
 		synctest.Test(t, func(t *testing.T) {
 			p := startCutOffPeer(t, routing.Config{ServesAlone: true})
 			p.shows.SetBreak(time.Minute)
+			p.publisher.Store(new(""))
 
 			encoder, _ := p.open(t, true)
 			encoder.Count(1, 0)

@@ -42,7 +42,12 @@ func (r *Router) awaitShowStart(ctx context.Context, s *session) (mayBegin bool,
 		return false, err
 	}
 
-	return true, r.awaitMajority(ctx, s.Request.Stream)
+	err = r.awaitMajority(ctx, s.Request.Stream)
+	if err != nil {
+		return true, err
+	}
+
+	return true, r.awaitUnseenEncoder(ctx, s)
 }
 
 // mayBeginShow reports whether a session is a publisher that finds no show running.

@@ -35,6 +35,7 @@ func (p *cutOffPeer) continuesShow(t *testing.T) bool {
 func TestShowEndsWithAPowerCutOfAllPeers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newCutOffPeer(t, routing.Config{PublisherGrace: time.Minute})
+		p.publisher.Store(new(""))
 		p.boot(t)
 
 		if _, err := p.open(t, false); err == nil {
@@ -74,6 +75,7 @@ func TestOutageCountsTowardsABreak(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				p := startCutOffPeer(t, routing.Config{})
 				p.shows.SetBreak(time.Minute)
+				p.publisher.Store(new(""))
 				p.Release(p.lease)
 				time.Sleep(time.Second)
 

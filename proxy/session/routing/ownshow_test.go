@@ -63,6 +63,8 @@ func TestCutOffPeerConnectsAnEncoderOnlyIfItKnowsTheShow(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			p := startCutOffPeer(t, c.config)
+			p.publisher.Store(new(""))
+
 			encoder, err := p.open(t, true)
 			requireErr(t, "the encoder", err, nil)
 

@@ -30,6 +30,7 @@ type session struct {
 	counted      atomic.Bool   // Count has been called
 	dialled      atomic.Bool   // the session connects to origins itself
 	leaseMu      jobs.LongLock // held to change the lease: a session may have several connections
+	feedMu       sync.Mutex    // keeps the monitor from opening a feed that End has closed
 
 	// Only the monitor uses these; see sample.
 	sampledAt           lb.OriginID
@@ -122,7 +123,11 @@ func (s *session) End(err error) {
 			err = cause // this peer ended the session, and err is only the symptom
 		}
 		s.Cancel(context.Canceled)
+
+		s.feedMu.Lock()
 		s.closeFeed(err)
+		s.feedMu.Unlock()
+
 		s.leaseMu.Lock() // a Dial in progress may still change the lease
 		lease, held := s.Lease()
 		if held {

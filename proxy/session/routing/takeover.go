@@ -43,15 +43,24 @@ func (s *session) claimShow(ctx context.Context) {
 
 // noteSending is for a publisher whose media flows. The monitor repeats it, because a stream may be locked on air.
 func (s *session) noteSending() {
-	if s.ctx.Err() != nil || s.checkShow() != nil {
-		return
+	isOnAir := s.checkShow() == nil && s.openFeed()
+	if isAccepted := s.acceptAge == jobs.Never; isOnAir && isAccepted {
+		s.claimShow(s.ctx)
+	}
+}
+
+// openFeed returns false for a session that has ended.
+func (s *session) openFeed() bool {
+	s.feedMu.Lock()
+	defer s.feedMu.Unlock()
+
+	if s.ctx.Err() != nil {
+		return false
 	}
 
 	s.connector.config.Shows.OpenFeed(s.ctx, s.Request.Stream, s.ID, s.Started)
 
-	if isAccepted := s.acceptAge == jobs.Never; isAccepted {
-		s.claimShow(s.ctx)
-	}
+	return true
 }
 
 // AddLogin begins a new show if the last one had another password. The session has only the same address as its encoder.
