@@ -7,6 +7,7 @@ import (
 
 	"srsx/lb"
 	"srsx/lb/group"
+	"srsx/lb/jobs"
 	"srsx/proxy"
 	"srsx/proxy/session/sessions"
 	"srsx/proxy/session/show"
@@ -15,27 +16,46 @@ import (
 const callEndShow = group.Call[lb.Stream, bool](group.EndShow)
 
 // EndShow ends the show of a stream now, and disconnects its encoder. Whichever comes next begins a new show. The error
-// is that of the log; the peers that this one reaches have ended the show even then.
+// is that of the log, or says that the encoder is out of reach. The peers that this one reaches have ended the show even then.
 func (r *Router) EndShow(ctx context.Context, stream lb.Stream) (hadEncoder bool, gaps group.Gaps, err error) {
 	if r.config.Shows.Latest(stream) == (show.Show{}) && !r.gate.isPublished(stream) { // a mistyped name must not look like a success
 		return false, gaps, fmt.Errorf("%w: this peer knows no show of %s", lb.ErrNotFound, r.config.Access.RedactStream(stream).Short())
 	}
 
-	if placement, _, _ := r.Balancer().Lookup(stream); placement.Found() {
+	if placement, _, _ := r.Balancer().Lookup(stream); placement.Found() && !r.config.Shows.HasOpenFeed(stream) {
 		return false, gaps, fmt.Errorf("%w: this stream reaches its origin without srsx, so it has no shows; publish it to a peer", lb.ErrNotFound)
 	}
 
 	wasPublished := r.gate.isPublished(stream) // its peer may end the encoder as soon as it hears of the row
 	err = r.config.Shows.Close(ctx, stream)
 
-	ctx, cancel := context.WithTimeout(ctx, renewalTime)
+	asking, cancel := context.WithTimeout(ctx, renewalTime)
 	defer cancel()
 
-	replies, gaps := callEndShow.Collect(ctx, r.config.Group.All(), stream)
+	replies, gaps := callEndShow.Collect(asking, r.config.Group.All(), stream)
 
 	hadEncoder = wasPublished || slices.ContainsFunc(replies, func(reply group.Reply[bool]) bool { return reply.Answer })
 
+	if err == nil && (len(gaps.Silent) > 0 || r.isMemberMissing()) {
+		err = r.awaitEndElsewhere(ctx, stream)
+	}
+
 	return hadEncoder, gaps, err
+}
+
+// awaitEndElsewhere returns nil when the peers that are cut off have seen the end of a show at its origin.
+func (r *Router) awaitEndElsewhere(ctx context.Context, stream lb.Stream) error {
+	waiting, cancel := context.WithTimeout(ctx, renewalTime)
+	defer cancel()
+
+	err := r.awaitUnseenEncoder(waiting, stream)
+	if err != nil {
+		return err
+	}
+
+	jobs.Sleep(ctx, fenceDelay)
+
+	return nil
 }
 
 // answerEndShow waits until the encoder is gone. Until then, its origin gives the last pictures to a new viewer.

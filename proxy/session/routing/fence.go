@@ -168,12 +168,17 @@ func (f *showFence) noteContact(period time.Duration) {
 
 func (r *Router) answerShowsOnAir(group.Nothing) showsOnAir {
 	var streams []lb.Stream
-	if r.gate.fence.Load() == nil { // otherwise the other side may begin the next show during a grace
+
+	isInContact := r.gate.fence.Load() == nil
+	if isInContact { // otherwise the other side may begin the next show during a grace
 		streams = r.graces.streams()
 	}
 
 	for _, e := range r.All() {
-		if e.Request.Publish && e.Bytes() > 0 && checkEncoder(e) == nil { // without bytes, the origin may yet refuse it
+		s, isOwn := e.Owner.(*session)
+		hasLostOrigin := isOwn && !isInContact && !r.config.ServesAlone && s.confirming.Load() > 0
+
+		if e.Request.Publish && !hasLostOrigin && e.Bytes() > 0 && checkEncoder(e) == nil { // without bytes, the origin may yet refuse it
 			streams = append(streams, e.Request.Stream)
 		}
 	}
@@ -301,7 +306,7 @@ func (r *Router) timeForFences(gaps group.Gaps, wait time.Duration) time.Duratio
 	switch {
 	case len(gaps.Silent) > 0: // it has yet to notice that it is cut off
 		return 2 * wait
-	case r.config.Group.Size() < len(r.config.Group.Names()):
+	case r.isMemberMissing():
 		return wait
 	default:
 		return 0

@@ -29,6 +29,8 @@ func withFailedMember() []group.Member {
 type cutOffPeer struct {
 	lb.Balancer
 
+	hasSilentAPI atomic.Bool
+
 	hasLostLog atomic.Bool
 	publisher  atomic.Pointer[string] // at the origin; nil: its API fails
 	router     *routing.Router
@@ -46,7 +48,12 @@ func (p *cutOffPeer) Decisive() error {
 	return nil
 }
 
-func (p *cutOffPeer) list(context.Context, lb.Origin) (map[lb.Stream]string, error) {
+func (p *cutOffPeer) list(ctx context.Context, _ lb.Origin) (map[lb.Stream]string, error) {
+	if p.hasSilentAPI.Load() {
+		<-ctx.Done()
+		return nil, ctx.Err()
+	}
+
 	if id := p.publisher.Load(); id != nil {
 		return map[lb.Stream]string{stream: *id}, nil
 	}
@@ -64,7 +71,14 @@ func startCutOffPeer(t *testing.T, config routing.Config) *cutOffPeer {
 	return p
 }
 
+// newCutOffPeer returns a peer whose store takes no row.
 func newCutOffPeer(t *testing.T, config routing.Config) *cutOffPeer {
+	t.Helper()
+
+	return newPeerOn(t, shared.New(shared.Config{}), config)
+}
+
+func newPeerOn(t *testing.T, store lb.Store, config routing.Config) *cutOffPeer {
 	t.Helper()
 
 	p := &cutOffPeer{Balancer: local.New(local.Config{Peer: "p", TTL: time.Hour, Probe: alwaysUp})}
@@ -80,7 +94,7 @@ func newCutOffPeer(t *testing.T, config routing.Config) *cutOffPeer {
 	config.Group = group.New("p", "p")
 	config.Group.Connect(group.Backend{Known: withFailedMember})
 	config.Access = access.New(access.Config{Play: []access.Rule{{Keys: []string{"k"}}}}, access.Peers{})
-	config.Shows = show.NewRegister(shared.New(shared.Config{}), config.Group, allGuarded{}, slog.New(slog.DiscardHandler))
+	config.Shows = show.NewRegister(store, config.Group, allGuarded{}, slog.New(slog.DiscardHandler))
 	config.Shows.Begin(t.Context(), stream, "")
 	config.PublishersAt = p.list
 

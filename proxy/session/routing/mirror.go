@@ -138,6 +138,13 @@ func (m *Mirror) Update(s Running) {
 	m.countSeat(s.Origin)
 }
 
+// noteSending writes what the old process no longer can: the origin has taken the show.
+func (m *Mirror) noteSending() {
+	if m.Request.Publish && m.Bytes() > 0 && m.checkShow() == nil {
+		m.openFeed(m.ctx)
+	}
+}
+
 // takesSlot is false for HLS, because the viewer's next request opens a session in this process.
 func (m *Mirror) takesSlot() bool { return !m.Request.Kind.IsPolled() }
 

@@ -1,6 +1,7 @@
 package routing
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strconv"
@@ -34,6 +35,11 @@ type nextShow struct {
 
 // awaitShowStart reports whether a session may begin a show, and waits until it can. An error refuses it.
 func (r *Router) awaitShowStart(ctx context.Context, s *session) (mayBegin bool, err error) {
+	err = s.checkHandover()
+	if err != nil {
+		return false, err
+	}
+
 	mayBegin = r.mayBeginShow(s)
 	if !mayBegin && s.isNewEncoder() {
 		mayBegin, err = r.judgeRival(ctx, s)
@@ -43,11 +49,20 @@ func (r *Router) awaitShowStart(ctx context.Context, s *session) (mayBegin bool,
 	}
 
 	err = r.awaitMajority(ctx, s.Request.Stream)
-	if err != nil {
+	if err != nil || !s.isNewEncoder() {
 		return true, err
 	}
 
-	return true, r.awaitUnseenEncoder(ctx, s)
+	return true, r.awaitUnseenEncoder(ctx, s.Request.Stream)
+}
+
+// confirmShowStart repeats the checks of a new encoder before it reaches its origin, because it may have waited for seconds.
+func (r *Router) confirmShowStart(ctx context.Context, s *session) error {
+	if s.hasBegunShow && r.mayHaveUnseenEncoder(ctx, s.Request.Stream) { // an origin that was down may be back
+		return errUnseenEncoder
+	}
+
+	return cmp.Or(s.checkHandover(), s.ConfirmShow(ctx))
 }
 
 // mayBeginShow reports whether a session is a publisher that finds no show running.

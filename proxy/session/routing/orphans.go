@@ -66,8 +66,22 @@ func (g *gate) mayHavePastShow(stream lb.Stream) bool {
 	return g.shows.HasShows() && g.shows.MayLinger(stream, g.isPublished(stream))
 }
 
+// openFeed is for a publisher whose media flows. It does nothing after closeFeed.
+func (r *route) openFeed(ctx context.Context) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	if !r.hasClosedFeed {
+		r.connector.config.Shows.OpenFeed(ctx, r.Request.Stream, r.ID, r.Started)
+	}
+}
+
 // closeFeed notes that a session has left its origin. One that ends with its peer may not: WebRTC can go on at another peer.
 func (r *route) closeFeed(cause error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	r.hasClosedFeed = true
 	if r.Request.Publish && !errors.Is(cause, proxy.ErrShutdown) {
 		r.connector.config.Shows.CloseFeed(context.Background(), r.Request.Stream, r.ID, r.Request.Protocol.Has(lb.OverUDP))
 	}

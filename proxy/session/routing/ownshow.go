@@ -26,6 +26,20 @@ type successor interface {
 	ConfirmShow(ctx context.Context, stream lb.Stream, id show.ID) error
 }
 
+// checkHandover refuses a new encoder at such a process, which could not begin its show. The encoder's next try reaches
+// the new process. Connections from just before a hot restart come here.
+func (s *session) checkHandover() error {
+	shows := s.connector.config.Shows
+	stream := s.Request.Stream
+
+	_, isHandedOver := s.connector.Balancer().(successor)
+	if isHandedOver && s.isNewEncoder() && (shows.IsGuarded(stream) || shows.Latest(stream).ID != "") {
+		return proxy.ErrShutdown
+	}
+
+	return nil
+}
+
 // joinLatestShow makes a publisher the encoder of the show that this peer knows.
 func (s *session) joinLatestShow() {
 	if !s.Request.Publish {
@@ -121,6 +135,9 @@ func (s *session) ConfirmShow(ctx context.Context) error {
 	}
 
 	freeze.Await()
+
+	s.confirming.Add(1)
+	defer s.confirming.Add(-1)
 
 	ctx, cancel := s.bounded(ctx)
 	defer cancel()

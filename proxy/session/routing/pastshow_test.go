@@ -1,12 +1,14 @@
 package routing_test
 
 import (
+	"context"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/session/show"
 )
 
 // connectGuest returns how long a new viewer was held before it could reach the origin.
@@ -119,4 +121,46 @@ func TestNewGuestWaitsWhileTheOriginMayHaveThePastShow(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) { withGuestAfter(t, c.want, c.minWait, c.maxWait, c.end) })
 	}
+}
+
+// handedOver is the balancer of an old process.
+type handedOver struct{ lb.Balancer }
+
+func (handedOver) ConfirmShow(context.Context, lb.Stream, show.ID) error { return nil }
+
+// The other peers would not hear of its show, and would keep the guests of the last.
+func TestOldProcessTakesNoNewEncoderOfAGuardedShow(t *testing.T) {
+	for _, delay := range []time.Duration{0, time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			p := startMajorityPeer(t) // the encoder waits for 3 s there
+			p.publisher.Store(new(""))
+
+			time.AfterFunc(delay, func() { p.router.SetBalancer(handedOver{p}) })
+			synctest.Wait()
+			before := p.shows.Latest(stream).ID
+
+			_, err := p.open(t, true)
+			requireErr(t, "the encoder", err, proxy.ErrShutdown)
+
+			if delay == 0 && p.shows.Latest(stream).ID != before {
+				t.Error("the old process has begun a show")
+			}
+		})
+	}
+}
+
+func TestShowOpensAfterAHotRestartInItsFirstSecond(t *testing.T) {
+	withGuestAfter(t, nil, 0, 2*time.Second, func(h theatre, encoder proxy.Session) {
+		encoder.End(nil)
+
+		next, err := h.publish("")
+		requireErr(h.t, "the next encoder", err, nil)
+		running := h.router.Running()[0]
+		next.End(proxy.ErrShutdown)
+
+		mirror, err := h.router.Mirror(running, func(lb.Event) {})
+		requireErr(h.t, "Mirror", err, nil)
+		h.t.Cleanup(mirror.Close)
+		mirror.Count(1000, 0)
+	})
 }

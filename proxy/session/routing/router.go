@@ -220,7 +220,7 @@ func (r *Router) open(ctx context.Context, s *session) error {
 		}
 	}
 	if err == nil && s.isNewEncoder() { // the origin has any other already
-		err = s.ConfirmShow(unbounded)
+		err = r.confirmShowStart(unbounded, s)
 	}
 	if err == nil && s.Request.Protocol != lb.RTMP { // the others do not use Dial
 		s.arriveAt(ctx, s.Origin())

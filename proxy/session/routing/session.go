@@ -30,7 +30,6 @@ type session struct {
 	counted      atomic.Bool   // Count has been called
 	dialled      atomic.Bool   // the session connects to origins itself
 	leaseMu      jobs.LongLock // held to change the lease: a session may have several connections
-	feedMu       sync.Mutex    // keeps the monitor from opening a feed that End has closed
 
 	// Only the monitor uses these; see sample.
 	sampledAt           lb.OriginID
@@ -40,6 +39,7 @@ type session struct {
 	reclaiming atomic.Bool // see startReclaim
 	// isUndecided is set while an encoder has begun a show, and the origin has neither accepted nor lost it.
 	isUndecided atomic.Bool
+	confirming  atomic.Int32 // calls of ConfirmShow that are waiting
 
 	// Guarded by route.mu.
 	changed   func() // see Watch
@@ -123,11 +123,7 @@ func (s *session) End(err error) {
 			err = cause // this peer ended the session, and err is only the symptom
 		}
 		s.Cancel(context.Canceled)
-
-		s.feedMu.Lock()
 		s.closeFeed(err)
-		s.feedMu.Unlock()
-
 		s.leaseMu.Lock() // a Dial in progress may still change the lease
 		lease, held := s.Lease()
 		if held {

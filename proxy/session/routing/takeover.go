@@ -43,24 +43,15 @@ func (s *session) claimShow(ctx context.Context) {
 
 // noteSending is for a publisher whose media flows. The monitor repeats it, because a stream may be locked on air.
 func (s *session) noteSending() {
-	isOnAir := s.checkShow() == nil && s.openFeed()
-	if isAccepted := s.acceptAge == jobs.Never; isOnAir && isAccepted {
+	if s.ctx.Err() != nil || s.checkShow() != nil {
+		return
+	}
+
+	s.openFeed(s.ctx)
+
+	if isAccepted := s.acceptAge == jobs.Never; isAccepted {
 		s.claimShow(s.ctx)
 	}
-}
-
-// openFeed returns false for a session that has ended.
-func (s *session) openFeed() bool {
-	s.feedMu.Lock()
-	defer s.feedMu.Unlock()
-
-	if s.ctx.Err() != nil {
-		return false
-	}
-
-	s.connector.config.Shows.OpenFeed(s.ctx, s.Request.Stream, s.ID, s.Started)
-
-	return true
 }
 
 // AddLogin begins a new show if the last one had another password. The session has only the same address as its encoder.
@@ -114,6 +105,9 @@ func (r *Router) awaitTurn(ctx context.Context, s *session) error {
 	defer cancel()
 
 	for r.gate.isPublished(stream) {
+		if err := s.checkHandover(); err != nil { // this process would not hear that the first has left
+			return err
+		}
 		if mayReplace && r.evictPublishers(ctx, stream) {
 			return nil
 		}

@@ -13,40 +13,46 @@ import (
 // has lost that encoder. So the next show must not take its place at once, as MediaMTX would allow. It begins when the
 // origin lists no publisher, and then waits for the fences.
 
-var errShowIsUnseen = fmt.Errorf("%w: the origin still has an encoder for this guarded stream, which may be at a peer that is cut off", lb.ErrUndecided)
+var errUnseenEncoder = fmt.Errorf("%w: the origin may still have the last encoder, at a peer that is cut off; stop that encoder", lb.ErrUndecided)
 
-// awaitUnseenEncoder returns nil when a session may begin a show.
-func (r *Router) awaitUnseenEncoder(ctx context.Context, s *session) error {
-	stream := s.Request.Stream
-	placement, origin, isPlaced := r.Balancer().Lookup(stream)
-	if !isPlaced || r.config.PublishersAt == nil || !s.isNewEncoder() || !r.config.Shows.IsGuarded(stream) {
+// awaitUnseenEncoder returns nil when a guarded stream has no encoder but those at the peers that answer.
+func (r *Router) awaitUnseenEncoder(ctx context.Context, stream lb.Stream) error {
+	if !r.mayHaveUnseenEncoder(ctx, stream) {
 		return nil
 	}
 
-	isMemberMissing := r.config.Group.Size() < len(r.config.Group.Names())
-	if !isMemberMissing && !r.config.Shows.HasOpenFeed(stream) {
-		return nil
-	}
-
-	if !r.listsPublisher(ctx, origin, stream) || r.hasSeenEncoder(ctx, stream) {
-		return nil
-	}
-
-	if r.config.DropOrphan != nil {
+	if placement, origin, isPlaced := r.Balancer().Lookup(stream); isPlaced && r.config.DropOrphan != nil {
 		r.config.DropOrphan(ctx, lb.Lease{Placement: placement, Origin: origin})
 	}
 
-	for r.listsPublisher(ctx, origin, stream) || ctx.Err() != nil {
+	for r.mayHaveUnseenEncoder(ctx, stream) {
 		if !jobs.Sleep(ctx, fenceInterval) {
-			return errShowIsUnseen
+			return errUnseenEncoder
 		}
 	}
 
 	return nil
 }
 
-// listsPublisher is false for an origin whose API does not answer. That gives no passage through a fence either.
-func (r *Router) listsPublisher(ctx context.Context, origin lb.Origin, stream lb.Stream) bool {
+// mayHaveUnseenEncoder asks the stream's origin only while a member is missing, or has not reported its encoder's end.
+func (r *Router) mayHaveUnseenEncoder(ctx context.Context, stream lb.Stream) bool {
+	_, origin, isPlaced := r.Balancer().Lookup(stream)
+	if !isPlaced || r.config.PublishersAt == nil || !r.config.Shows.IsGuarded(stream) {
+		return false
+	}
+
+	if !r.isMemberMissing() && !r.config.Shows.HasOpenFeed(stream) {
+		return false
+	}
+
+	return r.mayListPublisher(ctx, origin, stream) && !r.hasSeenEncoder(ctx, stream)
+}
+
+func (r *Router) isMemberMissing() bool { return r.config.Group.Size() < len(r.config.Group.Names()) }
+
+// mayListPublisher is true for a silent API, if no peer has reported the last encoder's end. An API that is off or
+// refuses this peer does not count, because it would keep the stream closed for ever.
+func (r *Router) mayListPublisher(ctx context.Context, origin lb.Origin, stream lb.Stream) bool {
 	if status, _ := r.Balancer().Origin(origin.ID); status.State == lb.Down {
 		return false
 	}
@@ -54,9 +60,10 @@ func (r *Router) listsPublisher(ctx context.Context, origin lb.Origin, stream lb
 	ctx, cancel := context.WithTimeout(ctx, fenceTimeout)
 	defer cancel()
 
-	ids, _ := r.config.PublishersAt(ctx, origin)
+	ids, err := r.config.PublishersAt(ctx, origin)
+	isSilent := err != nil && (ctx.Err() != nil || isNoAnswer(err))
 
-	return ids[stream] != ""
+	return ids[stream] != "" || (isSilent && r.config.Shows.HasOpenFeed(stream))
 }
 
 // hasSeenEncoder reports whether a peer that answers has an encoder. The origin then decides between the two.

@@ -1,0 +1,95 @@
+package routing_test
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"srsx/lb"
+	"srsx/proxy"
+	"srsx/proxy/session/routing"
+)
+
+// startMajorityPeer returns a peer that has the log. A member that is missing has had the show's encoder.
+func startMajorityPeer(t *testing.T) *cutOffPeer {
+	t.Helper()
+
+	p := newPeerOn(t, newStore(t), routing.Config{})
+	go p.router.Run(t.Context()) //nolint:errcheck // it returns nil
+	time.Sleep(time.Minute)
+
+	p.shows.OpenFeed(t.Context(), stream, 1, time.Now().Add(-time.Minute))
+	p.Release(p.lease)
+	time.Sleep(time.Second)
+
+	return p
+}
+
+func TestNextShowWaitsForTheEndOfAnEncoderThatIsOutOfReach(t *testing.T) {
+	for name, c := range map[string]struct {
+		origin func(*cutOffPeer)
+		want   error
+	}{
+		"the origin lists it":    {func(*cutOffPeer) {}, lb.ErrUndecided},
+		"its API is silent":      {func(p *cutOffPeer) { p.hasSilentAPI.Store(true) }, lb.ErrUndecided},
+		"the origin has lost it": {func(p *cutOffPeer) { p.publisher.Store(new("")) }, nil},
+		"it has no API":          {func(p *cutOffPeer) { p.publisher.Store(nil) }, nil},
+		"it lists it again while the next waits": {
+			func(p *cutOffPeer) {
+				p.publisher.Store(new(""))
+				time.AfterFunc(time.Second, func() { p.publisher.Store(new("first")) })
+			},
+			lb.ErrUndecided,
+		},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			p := startMajorityPeer(t)
+			c.origin(p)
+
+			_, err := p.open(t, true)
+			requireErr(t, name, err, c.want)
+		})
+	}
+}
+
+func TestEndShowSucceedsOnlyWhenPeersThatAreCutOffHaveSeenTheEnd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := startMajorityPeer(t)
+
+		_, _, err := p.router.EndShow(t.Context(), stream)
+		requireErr(t, "while the origin has the encoder", err, lb.ErrUndecided)
+
+		p.publisher.Store(new(""))
+		began := time.Now()
+		_, _, err = p.router.EndShow(t.Context(), stream)
+		requireErr(t, "after its end", err, nil)
+
+		if took := time.Since(began); took < 2*time.Second {
+			t.Errorf("EndShow returns after %v, before the other peer has its fence", took)
+		}
+	})
+}
+
+func TestEncoderThatHasLostItsOriginGivesNoPassageThroughAFence(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := startCutOffPeer(t, routing.Config{})
+		p.publisher.Store(nil)
+
+		encoder, err := p.open(t, true)
+		requireErr(t, "the encoder", err, nil)
+		encoder.Count(1, 0)
+		guest, err := p.open(t, false)
+		requireErr(t, "the guest", err, nil)
+
+		p.hasLostLog.Store(true)
+		time.Sleep(time.Minute)
+		requireErr(t, "the guest while the encoder sends", context.Cause(guest.Context()), nil)
+
+		go encoder.ConfirmShow(t.Context()) //nolint:errcheck // it fails after some seconds
+		time.Sleep(2 * time.Second)
+		requireErr(t, "the guest while the encoder looks for its origin", context.Cause(guest.Context()), lb.ErrUndecided)
+
+		encoder.End(proxy.ErrOriginLost)
+	})
+}
