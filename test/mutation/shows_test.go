@@ -7,7 +7,7 @@ func privateShows() map[string]mutation {
 
 	return map[string]mutation{
 		"a private show ends with its owner": {
-			"proxy/session/routing/nextshow.go", "s.isNewEncoder()", "false",
+			"proxy/session/routing/nextshow.go", "!mayBegin && s.isNewEncoder()", "false",
 			takeovers, "same show; want",
 		},
 		"a private show cannot be taken over with a shared key": {
@@ -52,7 +52,7 @@ func privateShows() map[string]mutation {
 			"the guest's session is open",
 		},
 		"a private show has its own pull": {
-			"proxy/edge/pulls.go", "entry.mayHaveOtherShow(admittedTo)", "false",
+			"proxy/edge/pulls.go", "entry.mayHaveOtherShow(req.show)", "false",
 			[]string{"srsx/proxy/edge", "-run", "^TestViewerOfAnotherShowGetsNoLateFrames$"},
 			"the new viewer starts with",
 		},
