@@ -1,7 +1,6 @@
 package routing
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"strconv"
@@ -62,7 +61,7 @@ func (r *Router) confirmShowStart(ctx context.Context, s *session) error {
 		return errUnseenEncoder
 	}
 
-	return cmp.Or(s.checkHandover(), s.ConfirmShow(ctx))
+	return s.ConfirmShow(ctx)
 }
 
 // mayBeginShow reports whether a session is a publisher that finds no show running.

@@ -26,14 +26,16 @@ type successor interface {
 	ConfirmShow(ctx context.Context, stream lb.Stream, id show.ID) error
 }
 
-// checkHandover refuses a new encoder at such a process, which could not begin its show. The encoder's next try reaches
-// the new process. Connections from just before a hot restart come here.
+// checkHandover refuses a new client of a guarded show at such a process. It could not begin an encoder's show, and may
+// admit a viewer to one that is over. The client's next try reaches the new process. HLS checks each response instead.
 func (s *session) checkHandover() error {
-	shows := s.connector.config.Shows
-	stream := s.Request.Stream
-
 	_, isHandedOver := s.connector.Balancer().(successor)
-	if isHandedOver && s.isNewEncoder() && (shows.IsGuarded(stream) || shows.Latest(stream).ID != "") {
+	if !isHandedOver || s.Request.Permit != nil || s.Request.Kind.IsPolled() {
+		return nil
+	}
+
+	shows := s.connector.config.Shows
+	if shows.IsGuarded(s.Request.Stream) || shows.Latest(s.Request.Stream).ID != "" {
 		return proxy.ErrShutdown
 	}
 

@@ -149,6 +149,16 @@ func TestOldProcessTakesNoNewEncoderOfAGuardedShow(t *testing.T) {
 	}
 }
 
+// The old process would let it pass by the clock, although the next show may have begun.
+func TestOldProcessRefusesAGuestThatHasWaited(t *testing.T) {
+	withGuestAfter(t, proxy.ErrShutdown, 0, 5*time.Second, func(h theatre, encoder proxy.Session) {
+		encoder.End(nil)
+		h.perform("")
+
+		time.AfterFunc(100*time.Millisecond, func() { h.router.SetBalancer(handedOver{h.router.Balancer()}) })
+	})
+}
+
 func TestShowOpensAfterAHotRestartInItsFirstSecond(t *testing.T) {
 	withGuestAfter(t, nil, 0, 2*time.Second, func(h theatre, encoder proxy.Session) {
 		encoder.End(nil)

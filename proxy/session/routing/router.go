@@ -225,6 +225,9 @@ func (r *Router) open(ctx context.Context, s *session) error {
 	if err == nil && s.Request.Protocol != lb.RTMP { // the others do not use Dial
 		s.arriveAt(ctx, s.Origin())
 	}
+	if err == nil { // last, because the client may have waited for seconds
+		err = s.checkHandover()
+	}
 	if err == nil {
 		s.Started = time.Now()
 		err = r.Add(&s.Entry)
