@@ -22,7 +22,8 @@ func (r *Router) EndShow(ctx context.Context, stream lb.Stream) (hadEncoder bool
 		return false, gaps, fmt.Errorf("%w: this peer knows no show of %s", lb.ErrNotFound, r.config.Access.RedactStream(stream).Short())
 	}
 
-	if placement, _, _ := r.Balancer().Lookup(stream); placement.Found() && !r.config.Shows.HasOpenFeed(stream) {
+	mayBeCutOff := r.isMemberMissing() && r.config.Shows.HasOpenFeed(stream) // the leader then finds the stream at its origin
+	if placement, _, _ := r.Balancer().Lookup(stream); placement.Found() && !mayBeCutOff {
 		return false, gaps, fmt.Errorf("%w: this stream reaches its origin without srsx, so it has no shows; publish it to a peer", lb.ErrNotFound)
 	}
 

@@ -74,3 +74,19 @@ func TestShowOfADeadMemberStaysClosedForAWhile(t *testing.T) {
 		requireErr(t, "a later guest", survivor.admitGuest(), nil)
 	})
 }
+
+// No member is missing, so none can have its encoder.
+func TestStreamThatIsFoundAfterACrashCannotBeEnded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk := newStore(t)
+		_, freeze := openTheatre(t, disk).perform("")
+		time.Sleep(time.Minute)
+		freeze()
+
+		h := openTheatre(t, disk)
+		h.findOrphan()
+
+		_, _, err := h.router.EndShow(t.Context(), stream)
+		requireErr(t, "EndShow", err, lb.ErrNotFound)
+	})
+}
