@@ -49,7 +49,7 @@ func (r *Router) awaitEndElsewhere(ctx context.Context, stream lb.Stream) error 
 	waiting, cancel := context.WithTimeout(ctx, renewalTime)
 	defer cancel()
 
-	err := r.awaitUnseenEncoder(waiting, stream)
+	err := r.awaitUnseenEncoder(waiting, stream, false)
 	if err != nil {
 		return err
 	}

@@ -52,13 +52,15 @@ func (r *Router) awaitShowStart(ctx context.Context, s *session) (mayBegin bool,
 		return true, err
 	}
 
-	return true, r.awaitUnseenEncoder(ctx, s.Request.Stream)
+	return true, r.awaitUnseenEncoder(ctx, s.Request.Stream, s.isLastEncoder())
 }
 
 // confirmShowStart repeats the checks of a new encoder before it reaches its origin, because it may have waited for seconds.
 func (r *Router) confirmShowStart(ctx context.Context, s *session) error {
-	if s.hasBegunShow && r.mayHaveUnseenEncoder(ctx, s.Request.Stream) { // an origin that was down may be back
-		return errUnseenEncoder
+	if s.hasBegunShow { // an origin that was down may be back
+		if err := r.checkUnseenEncoder(ctx, s.Request.Stream, s.isLastEncoder()); err != nil {
+			return err
+		}
 	}
 
 	return s.ConfirmShow(ctx)
@@ -88,6 +90,10 @@ func (s *session) encoder() string {
 	}
 
 	return string(s.Credentials) + s.Grant().KeyID
+}
+
+func (s *session) isLastEncoder() bool {
+	return s.connector.config.Shows.WasFedBy(s.Request.Stream, s.encoder())
 }
 
 // beginShow starts a show, unless the publisher returns from a break. It reports whether it did.

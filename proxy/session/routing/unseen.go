@@ -12,12 +12,18 @@ import (
 // A peer that is cut off may still have the encoder of the last show. Its fence goes up only some time after the origin
 // has lost that encoder. So the next show must not take its place at once, as MediaMTX would allow. It begins when the
 // origin lists no publisher, and then waits for the fences.
+//
+// If the origin's API is off or refuses this peer, only the last encoder itself may begin a show. It has left the other peer.
 
-var errUnseenEncoder = fmt.Errorf("%w: the origin may still have the last encoder, at a peer that is cut off; stop that encoder", lb.ErrUndecided)
+var (
+	errUnseenEncoder = fmt.Errorf("%w: the origin may still have the last encoder, at a peer that is cut off; stop that encoder", lb.ErrUndecided)
+	errCannotAsk     = fmt.Errorf("%w: a missing peer may have an encoder of this stream, and this peer cannot ask the origin; "+
+		"give the peers the origin's API, or run srsx force-leave for a dead peer", lb.ErrUndecided)
+)
 
-// awaitUnseenEncoder returns nil when a guarded stream has no encoder but those at the peers that answer.
-func (r *Router) awaitUnseenEncoder(ctx context.Context, stream lb.Stream) error {
-	if !r.mayHaveUnseenEncoder(ctx, stream) {
+// awaitUnseenEncoder is checkUnseenEncoder, but waits until ctx ends.
+func (r *Router) awaitUnseenEncoder(ctx context.Context, stream lb.Stream, isLastEncoder bool) error {
+	if r.checkUnseenEncoder(ctx, stream, isLastEncoder) == nil {
 		return nil
 	}
 
@@ -25,45 +31,61 @@ func (r *Router) awaitUnseenEncoder(ctx context.Context, stream lb.Stream) error
 		r.config.DropOrphan(ctx, lb.Lease{Placement: placement, Origin: origin})
 	}
 
-	for r.mayHaveUnseenEncoder(ctx, stream) {
-		if !jobs.Sleep(ctx, fenceInterval) {
-			return errUnseenEncoder
+	for {
+		err := r.checkUnseenEncoder(ctx, stream, isLastEncoder)
+		if err == nil || !jobs.Sleep(ctx, fenceInterval) {
+			return err
 		}
 	}
-
-	return nil
 }
 
-// mayHaveUnseenEncoder asks the stream's origin only while a member is missing, or has not reported its encoder's end.
-func (r *Router) mayHaveUnseenEncoder(ctx context.Context, stream lb.Stream) bool {
+// checkUnseenEncoder returns nil if a guarded stream has no encoder but those at the peers that answer. It asks the
+// stream's origin only while a member is missing, or has not reported its encoder's end.
+func (r *Router) checkUnseenEncoder(ctx context.Context, stream lb.Stream, isLastEncoder bool) error {
 	_, origin, isPlaced := r.Balancer().Lookup(stream)
 	if !isPlaced || r.config.PublishersAt == nil || !r.config.Shows.IsGuarded(stream) {
-		return false
+		return nil
 	}
 
 	if !r.isMemberMissing() && !r.config.Shows.HasOpenFeed(stream) {
-		return false
+		return nil
 	}
 
-	return r.mayListPublisher(ctx, origin, stream) && !r.hasSeenEncoder(ctx, stream)
+	err := r.checkNoPublisherAt(ctx, origin, stream, isLastEncoder)
+	if err == nil || r.hasSeenEncoder(ctx, stream) {
+		return nil
+	}
+
+	return err
 }
 
 func (r *Router) isMemberMissing() bool { return r.config.Group.Size() < len(r.config.Group.Names()) }
 
-// mayListPublisher is true for a silent API, if no peer has reported the last encoder's end. An API that is off or
-// refuses this peer does not count, because it would keep the stream closed for ever.
-func (r *Router) mayListPublisher(ctx context.Context, origin lb.Origin, stream lb.Stream) bool {
+// checkNoPublisherAt needs no answer from an origin's API if a peer has reported the last encoder's end. With
+// Config.ServesAlone, the other side may have begun another show since.
+func (r *Router) checkNoPublisherAt(ctx context.Context, origin lb.Origin, stream lb.Stream, isLastEncoder bool) error {
 	if status, _ := r.Balancer().Origin(origin.ID); status.State == lb.Down {
-		return false
+		return nil
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, fenceTimeout)
 	defer cancel()
 
 	ids, err := r.config.PublishersAt(ctx, origin)
-	isSilent := err != nil && (ctx.Err() != nil || isNoAnswer(err))
+	mayBeOnAir := r.config.Shows.HasOpenFeed(stream) || r.config.ServesAlone
 
-	return ids[stream] != "" || (isSilent && r.config.Shows.HasOpenFeed(stream))
+	switch {
+	case ids[stream] != "":
+		return errUnseenEncoder
+	case err == nil || !mayBeOnAir:
+		return nil
+	case ctx.Err() != nil || isNoAnswer(err):
+		return errUnseenEncoder
+	case isLastEncoder || r.hasAskedAll(ctx):
+		return nil
+	default:
+		return errCannotAsk
+	}
 }
 
 // hasSeenEncoder reports whether a peer that answers has an encoder. The origin then decides between the two.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/lb/group"
 	"srsx/proxy"
 	"srsx/proxy/session/routing"
 )
@@ -34,7 +35,14 @@ func TestNextShowWaitsForTheEndOfAnEncoderThatIsOutOfReach(t *testing.T) {
 		"the origin lists it":    {func(*cutOffPeer) {}, lb.ErrUndecided},
 		"its API is silent":      {func(p *cutOffPeer) { p.hasSilentAPI.Store(true) }, lb.ErrUndecided},
 		"the origin has lost it": {func(p *cutOffPeer) { p.publisher.Store(new("")) }, nil},
-		"it has no API":          {func(p *cutOffPeer) { p.publisher.Store(nil) }, nil},
+		"it has no API":          {func(p *cutOffPeer) { p.publisher.Store(nil) }, lb.ErrUndecided},
+		"it has no API, and the member was removed": {
+			func(p *cutOffPeer) {
+				p.publisher.Store(nil)
+				p.group.Connect(group.Backend{Known: func() []group.Member { return withFailedMember()[:1] }})
+			},
+			nil,
+		},
 		"it lists it again while the next waits": {
 			func(p *cutOffPeer) {
 				p.publisher.Store(new(""))
@@ -53,12 +61,50 @@ func TestNextShowWaitsForTheEndOfAnEncoderThatIsOutOfReach(t *testing.T) {
 	}
 }
 
+func TestOnlyTheLastEncoderReturnsToAnOriginWithoutAnAPI(t *testing.T) {
+	for _, servesAlone := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			p := newPeerOn(t, newStore(t), routing.Config{ServesAlone: servesAlone, CheckInterval: time.Second})
+			p.publisher.Store(new(""))
+			p.Release(p.lease)
+			go p.router.Run(t.Context()) //nolint:errcheck // it returns nil
+			time.Sleep(time.Minute)
+
+			first, err := p.open(t, true)
+			requireErr(t, "the first encoder", err, nil)
+			first.Count(1, 0)
+			time.Sleep(5 * time.Second)
+
+			if servesAlone { // even an end that was seen says nothing of the other side
+				first.End(nil)
+			} else {
+				first.End(proxy.ErrShutdown) // leaves the feed open, as a peer that dies does
+			}
+
+			p.publisher.Store(nil)
+			time.Sleep(time.Minute)
+
+			for range 2 { // a refused attempt does not make it the last encoder
+				_, err = p.router.Open(t.Context(), proxy.Request{Stream: stream, Protocol: lb.RTMP, Kind: "rtmp", Query: "key=other", Publish: true})
+				requireErr(t, "another encoder", err, lb.ErrUndecided)
+			}
+
+			_, err = p.open(t, true)
+			requireErr(t, "the first encoder again", err, nil)
+		})
+	}
+}
+
 func TestEndShowSucceedsOnlyWhenPeersThatAreCutOffHaveSeenTheEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := startMajorityPeer(t)
 
 		_, _, err := p.router.EndShow(t.Context(), stream)
 		requireErr(t, "while the origin has the encoder", err, lb.ErrUndecided)
+
+		p.publisher.Store(nil)
+		_, _, err = p.router.EndShow(t.Context(), stream)
+		requireErr(t, "while the origin has no API", err, lb.ErrUndecided)
 
 		p.publisher.Store(new(""))
 		began := time.Now()

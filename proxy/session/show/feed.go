@@ -1,6 +1,7 @@
 package show
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -9,11 +10,12 @@ import (
 )
 
 // The log does not say whether a stream has lost its publisher because that has stopped, or because its peer has died.
-// So that peer keeps a further row, "TIME SESSION IN-DOUBT SHOW". It sets the session to 0 when it closes the connection
-// to the origin.
+// So that peer keeps a further row, "TIME SESSION IN-DOUBT ENCODER SHOW". It sets the session to 0 when it closes the
+// connection to the origin.
 
 const (
 	feedSuffix = "/feed"
+	noEncoder  = "-"
 
 	// orphanTime is how long an origin may keep the connection of an encoder that has gone. SRS takes 30 s for WebRTC.
 	orphanTime = 40 * time.Second
@@ -30,14 +32,15 @@ type feed struct {
 	key       string
 	since     int64 // Unix milliseconds
 	session   uint64
-	isInDoubt bool // the origin may have missed its end
-	show      ID   // the origins have no show from before this one; may be empty
+	isInDoubt bool   // the origin may have missed its end
+	encoder   string // see [Register.Begin]
+	show      ID     // the origins have no show from before this one; may be empty
 }
 
 func (r *Register) feedOf(stream lb.Stream) feed {
 	f := feed{key: keyOf(stream) + feedSuffix}
 	if value := r.get(f.key); value != "" {
-		_, _ = fmt.Sscan(value, &f.since, &f.session, &f.isInDoubt, &f.show) // only next writes it
+		_, _ = fmt.Sscan(value, &f.since, &f.session, &f.isInDoubt, &f.encoder, &f.show) // only next writes it
 	}
 
 	return f
@@ -46,7 +49,7 @@ func (r *Register) feedOf(stream lb.Stream) feed {
 func (f feed) next(session uint64, isInDoubt bool, show ID) row {
 	since := max(time.Now().UnixMilli(), f.since+1) // another peer's clock may be ahead
 
-	return row{Key: f.key, Value: fmt.Sprintf("%d %d %t %s", since, session, isInDoubt, show)}
+	return row{Key: f.key, Value: fmt.Sprintf("%d %d %t %s %s", since, session, isInDoubt, cmp.Or(f.encoder, noEncoder), show)}
 }
 
 func (f feed) age() time.Duration { return time.Since(time.UnixMilli(f.since)) }
@@ -73,6 +76,7 @@ func (r *Register) OpenFeed(ctx context.Context, stream lb.Stream, session uint6
 
 	switch isGuarded := r.IsGuarded(stream); {
 	case isGuarded && (f.session != session || f.show != accepted):
+		f.encoder = r.stateOf(keyOf(stream)).encoder
 		r.setLater(ctx, f.next(session, false, accepted))
 	case !isGuarded && f.show != accepted: // a free show after a private one; its own orphan does no harm
 		r.setLater(ctx, f.next(0, false, accepted))
@@ -126,6 +130,11 @@ func (r *Register) MayLinger(stream lb.Stream, isPublished bool) bool {
 // HasOpenFeed reports whether no peer has seen the end of a stream's last feed.
 func (r *Register) HasOpenFeed(stream lb.Stream) bool {
 	return r.HasShows() && r.feedOf(stream).session != 0
+}
+
+// WasFedBy reports whether an encoder has the credentials of the last one that sent media.
+func (r *Register) WasFedBy(stream lb.Stream, encoder string) bool {
+	return r.HasShows() && r.feedOf(stream).encoder == encoder
 }
 
 // HadEncoderLately reports whether the encoder of a show may have gone so recently that an origin still lists it.
