@@ -20,6 +20,8 @@ NFPM_V      := v2.49.1
 UNIT        := ./cluster/... ./cmd/... ./fsm/... ./lb/... ./proxy/...
 # These start no goroutine, and the race detector makes their generated tests ten times slower.
 SERIAL      := ./proxy/media/... $(addprefix ./proxy/,session/failover channel/mediafile http/hls/continuity http/hls/link)
+# Its tests run whole peers. Under the race detector, four of them keep two cores busy, and more would only time out.
+BUSY        := ./cmd/srsx/agent
 # These have targets of their own.
 SUITES      := $(addprefix ./test/,bench e2e kit/judge kit/netns real spelling)
 # The packages of the first list that are not in the second.
@@ -129,7 +131,8 @@ race: export CGO_ENABLED = 1
 race: export GORACE = atexit_sleep_ms=0
 race: export GOGC = 400
 race: ## the unit tests under the race detector
-	go test -tags full $(OFFLINE) -race -p 3 -parallel 8 -timeout 20m $(call except,$(UNIT),$(SERIAL))
+	go test -tags full $(OFFLINE) -race -p 3 -parallel 8 -timeout 20m $(call except,$(UNIT),$(SERIAL) $(BUSY))
+	go test -tags full $(OFFLINE) -race -parallel 4 -timeout 20m $(BUSY)
 
 unraced: ## what `make race` leaves out of the unit tests
 	go test -tags full -p 3 -parallel 8 -timeout 15m $(SERIAL) $(call tagged,!race) $(HARNESS)

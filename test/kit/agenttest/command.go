@@ -34,19 +34,22 @@ func RunCommands(ctx context.Context, p command.Process, commands []*cli.Command
 	parsing.Lock()
 	unlock := sync.OnceFunc(parsing.Unlock)
 	defer unlock()
-	beforeActions(commands, unlock)
+	afterParsing(commands, unlock)
 	return command.Run(ctx, p, commands)
 }
 
-func beforeActions(commands []*cli.Command, before func()) {
+// afterParsing calls a function before urfave/cli looks for the actions of flags. Under the race detector, that takes
+// most of a peer's start, and a busy machine would let the other tests wait for it in turn.
+func afterParsing(commands []*cli.Command, call func()) {
 	for _, c := range commands {
-		if action := c.Action; action != nil {
-			c.Action = func(args *cli.Context) error {
-				before()
-				return action(args)
+		if len(c.Subcommands) == 0 {
+			c.Before = func(*cli.Context) error {
+				call()
+				return nil
 			}
 		}
-		beforeActions(c.Subcommands, before)
+
+		afterParsing(c.Subcommands, call)
 	}
 }
 
