@@ -91,8 +91,10 @@ func (g *gate) decide(ctx context.Context, id uint64, req proxy.Request) (p verd
 		}
 	}
 	if err == nil && g.remote != nil && req.Permit == nil && !req.Publish {
-		at = cmp.Or(g.remoteShow(ctx, req.Stream), at)
-		err = at.ID.CheckExpiry(grant)
+		var named show.Show
+		named, err = g.awaitRemoteShow(ctx, &req)
+		at = cmp.Or(named, at)
+		err = cmp.Or(err, at.ID.CheckExpiry(grant))
 	}
 
 	req.Show = at.String()

@@ -209,12 +209,19 @@ func (r *Router) signPull(ctx context.Context, stream lb.Stream, isOfHLS bool, q
 	}
 
 	viewers := slices.DeleteFunc(r.OfStream(stream), func(e *sessions.Entry) bool {
-		isWaiting := r.gate.upstream == nil && e.Bytes() == 0 // a pull without media would not outlive its end
-		return !e.Request.Shared || e.Request.Kind.IsPolled() || e.Permit().Show() == "" || isWaiting
+		isWaiting := r.gate.upstream == nil && e.Bytes() == 0          // a pull without media would not outlive its end
+		isOpenToAll := r.gate.remote == nil && e.Permit().Show() == "" // without a token, upstream may not have told
+
+		return !e.Request.Shared || e.Request.Kind.IsPolled() || isOpenToAll || isWaiting
 	})
 
-	if len(viewers) > 0 && r.gate.remote != nil {
-		next := nextShow{Stream: stream, Show: r.gate.remoteShow(ctx, stream).ID, Within: renewalTime}
+	var latest show.Show
+	if len(viewers) > 0 {
+		latest, _ = r.gate.remoteShow(ctx, stream) // without an answer, upstream ends the pull by its mark
+	}
+
+	if latest.ID != "" {
+		next := nextShow{Stream: stream, Show: latest.ID, Within: renewalTime}
 		_, _ = r.answerNextShow(ctx, next) // never fails
 
 		viewers = slices.DeleteFunc(viewers, func(e *sessions.Entry) bool { return r.needsRenewal(e, next.Show) }) // they have ended

@@ -47,6 +47,8 @@ const (
 	placementLag = time.Second
 	// turnPoll is how often the encoder looks whether the one before has left. That may ask other peers.
 	turnPoll = 100 * time.Millisecond
+	// remotePatience is the most time for which a new viewer at an edge without a token waits for upstream to name the show.
+	remotePatience = 10 * time.Second
 	// renewalMargin is the time for an answer to come back, and for a connection to close.
 	renewalMargin = 300 * time.Millisecond
 )

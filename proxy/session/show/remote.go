@@ -2,15 +2,19 @@ package show
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"net/http"
 	"net/url"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/singleflight"
 
 	"srsx/lb"
+	"srsx/proxy"
 	"srsx/proxy/transport/uplink"
 )
 
@@ -24,6 +28,8 @@ const (
 	remotePause = 5 * time.Second
 )
 
+var errRemoteIsSilent = fmt.Errorf("%w: no upstream tells which show is on air", proxy.ErrNoDecision)
+
 // Remote asks the upstreams of such an edge. It is safe for concurrent use.
 type Remote struct {
 	Endpoints func() []string   // for HTTP, of the upstreams that are peers and not down
@@ -31,17 +37,14 @@ type Remote struct {
 
 	questions singleflight.Group // by stream
 	failedAt  sync.Map           // of time.Time, by endpoint
+	canTell   atomic.Bool        // an upstream has ever answered with status 200
 }
 
-// Latest returns the latest show of a stream, or zero if no upstream tells. Callers share a question.
-func (r *Remote) Latest(ctx context.Context, stream lb.Stream, proof string) Show {
-	answer, _, _ := r.questions.Do(stream.String(), func() (any, error) {
-		for _, endpoint := range r.Endpoints() {
-			stored, _ := r.failedAt.Load(endpoint)
-			if failed, _ := stored.(time.Time); time.Since(failed) < remotePause {
-				continue
-			}
-
+// Latest returns the latest show of a stream. It is zero if the upstreams cannot tell: they are no peers or too old, or
+// their HTTP port is closed to this edge. If one has told before, their silence is an error. Callers share a question.
+func (r *Remote) Latest(ctx context.Context, stream lb.Stream, proof string) (Show, error) {
+	answer, err, _ := r.questions.Do(stream.String(), func() (any, error) {
+		for _, endpoint := range r.endpointsToAsk() {
 			latest, err := r.ask(context.WithoutCancel(ctx), endpoint, "stream="+url.QueryEscape(stream.String())+"&"+proof)
 			if err == nil {
 				return latest, nil
@@ -50,15 +53,35 @@ func (r *Remote) Latest(ctx context.Context, stream lb.Stream, proof string) Sho
 			r.failedAt.Store(endpoint, time.Now())
 		}
 
+		if r.canTell.Load() {
+			return Show{}, errRemoteIsSilent
+		}
+
 		return Show{}, nil
 	})
 
 	latest, _ := answer.(Show)
 
-	return latest
+	return latest, err
 }
 
-// ask returns zero for a refusal, whose body is no show.
+// endpointsToAsk leaves out those that have failed lately, unless viewers would then be refused.
+func (r *Remote) endpointsToAsk() []string {
+	rested := slices.DeleteFunc(r.Endpoints(), func(endpoint string) bool {
+		stored, _ := r.failedAt.Load(endpoint)
+		failed, _ := stored.(time.Time)
+
+		return time.Since(failed) < remotePause
+	})
+
+	if len(rested) == 0 && r.canTell.Load() {
+		return r.Endpoints()
+	}
+
+	return rested
+}
+
+// ask returns zero for a refusal that will last.
 func (r *Remote) ask(ctx context.Context, endpoint, query string) (Show, error) {
 	const maxAnswer = 1 << 10 // bytes
 
@@ -75,6 +98,15 @@ func (r *Remote) ask(ctx context.Context, endpoint, query string) (Show, error) 
 		return Show{}, err
 	}
 	defer response.Body.Close()
+
+	switch status := response.StatusCode; {
+	case status >= http.StatusInternalServerError || status == http.StatusTooManyRequests:
+		return Show{}, proxy.StatusError(status)
+	case status != http.StatusOK:
+		return Show{}, nil
+	}
+
+	r.canTell.Store(true)
 
 	text, err := io.ReadAll(io.LimitReader(response.Body, maxAnswer))
 

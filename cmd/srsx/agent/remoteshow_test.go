@@ -1,0 +1,93 @@
+package agent_test
+
+import (
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"srsx/proxy/session/show"
+	"srsx/test/kit/agenttest"
+	"srsx/test/kit/waittest"
+)
+
+// openVenueWithBadLine has an edge without a token. While isBad is set, its questions for the show get a status.
+func openVenueWithBadLine(t *testing.T, status int) (v *venue, isBad *atomic.Bool, failures *atomic.Int32) {
+	t.Helper()
+
+	v = openVenue(t, startStage(t), 0, "proxy", byTickets)
+	isBad = new(atomic.Bool)
+	failures = new(atomic.Int32)
+
+	forward := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: v.proxy.HTTP})
+	line := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == show.Path && isBad.Load() {
+			failures.Add(1)
+			w.WriteHeader(status)
+
+			return
+		}
+
+		forward.ServeHTTP(w, r)
+	}))
+	t.Cleanup(line.Close)
+
+	_, direct, _ := net.SplitHostPort(v.proxy.HTTP)
+	_, byLine, _ := net.SplitHostPort(line.Listener.Addr().String())
+	upstream := strings.Replace(upstreamAt(v.proxy), "http="+direct, "http="+byLine, 1)
+
+	v.front = agenttest.Start(t, agenttest.Options{
+		Config: "access: {play: [{secrets: [" + ticketSecret + "]}]}", CheckTimeout: time.Minute,
+		Flags: []string{"-role", "edge", "-upstream", upstream, "-place-timeout", "20s"},
+	})
+	waittest.Eventually(t, "the edge is ready", func() bool {
+		readiness, _ := v.front.Local().Call(t, http.MethodGet, "/readyz", "")
+		return readiness == http.StatusOK
+	})
+
+	return v, isBad, failures
+}
+
+func TestGuestIsCheckedAgainIfUpstreamHadNotNamedItsShow(t *testing.T) {
+	t.Parallel()
+
+	v, isBad, _ := openVenueWithBadLine(t, http.StatusNotFound) // as from an older release
+	v.proxy = v.front                                           // the edge then knows that the stream is on air, and nothing else
+	v.beginShow(v.encoderKey)
+
+	isBad.Store(true)
+	guest := v.seatBriefly("flv")
+	isBad.Store(false)
+
+	v.endShow()
+	v.beginShow(v.encoderKey)
+	waittest.Eventually(t, "the edge decides", func() bool { // another guest would make it ask
+		return guest.shows()[v.show] || len(v.front.Log.Lines("session ended", "next show")) > 0
+	})
+	v.judge()
+}
+
+func TestNewGuestWaitsUntilUpstreamNamesTheShowAgain(t *testing.T) {
+	t.Parallel()
+
+	v, isBad, failures := openVenueWithBadLine(t, http.StatusBadGateway)
+	v.beginShow(v.encoderKey)
+	v.seat("flv", v.pass(time.Hour), 1, 1)
+	v.judge()
+
+	isBad.Store(true)
+	guest := v.seat("flv", v.pass(time.Hour), 1, 1)
+	waittest.Eventually(t, "the edge asks again", func() bool { return failures.Load() >= 5 })
+
+	if len(guest.shows()) > 0 {
+		t.Error("the guest is admitted to a show that the edge does not know")
+	}
+
+	isBad.Store(false)
+	v.judge()
+}
