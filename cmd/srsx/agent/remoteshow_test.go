@@ -1,6 +1,8 @@
 package agent_test
 
 import (
+	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -16,8 +18,8 @@ import (
 	"srsx/test/kit/waittest"
 )
 
-// openVenueWithBadLine has an edge without a token. While isBad is set, its questions for the show get a status.
-func openVenueWithBadLine(t *testing.T, status int) (v *venue, isBad *atomic.Bool, failures *atomic.Int32) {
+// openVenueWithBadLine has an edge without a token. While isBad is set, its questions for the show get the given answer.
+func openVenueWithBadLine(t *testing.T, answer func(http.ResponseWriter)) (v *venue, isBad *atomic.Bool, failures *atomic.Int32) {
 	t.Helper()
 
 	v = openVenue(t, startStage(t), 0, "proxy", byTickets)
@@ -28,7 +30,7 @@ func openVenueWithBadLine(t *testing.T, status int) (v *venue, isBad *atomic.Boo
 	line := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == show.Path && isBad.Load() {
 			failures.Add(1)
-			w.WriteHeader(status)
+			answer(w)
 
 			return
 		}
@@ -56,8 +58,8 @@ func openVenueWithBadLine(t *testing.T, status int) (v *venue, isBad *atomic.Boo
 func TestGuestIsCheckedAgainIfUpstreamHadNotNamedItsShow(t *testing.T) {
 	t.Parallel()
 
-	v, isBad, _ := openVenueWithBadLine(t, http.StatusNotFound) // as from an older release
-	v.proxy = v.front                                           // the edge then knows that the stream is on air, and nothing else
+	v, isBad, _ := openVenueWithBadLine(t, func(w http.ResponseWriter) { w.WriteHeader(http.StatusNotFound) }) // as from an older release
+	v.proxy = v.front                                                                                          // the edge then knows that the stream is on air, and nothing else
 	v.beginShow(v.encoderKey)
 
 	isBad.Store(true)
@@ -75,7 +77,7 @@ func TestGuestIsCheckedAgainIfUpstreamHadNotNamedItsShow(t *testing.T) {
 func TestNewGuestWaitsUntilUpstreamNamesTheShowAgain(t *testing.T) {
 	t.Parallel()
 
-	v, isBad, failures := openVenueWithBadLine(t, http.StatusBadGateway)
+	v, isBad, failures := openVenueWithBadLine(t, func(w http.ResponseWriter) { w.WriteHeader(http.StatusBadGateway) })
 	v.beginShow(v.encoderKey)
 	v.seat("flv", v.pass(time.Hour), 1, 1)
 	v.judge()
@@ -89,5 +91,26 @@ func TestNewGuestWaitsUntilUpstreamNamesTheShowAgain(t *testing.T) {
 	}
 
 	isBad.Store(false)
+	v.judge()
+}
+
+// An upstream that is cut off names the last show, and lets the pull wait until it has the next one.
+func TestExpiredGuestCannotReconnectToAShowThatBeginsMeanwhile(t *testing.T) {
+	t.Parallel()
+
+	longAgo := fmt.Sprintf("00.%x", 1<<48+time.Now().Add(-time.Hour).UnixMilli())
+	v, isBad, _ := openVenueWithBadLine(t, func(w http.ResponseWriter) { _, _ = io.WriteString(w, longAgo) })
+	v.beginShow(v.encoderKey)
+	guest := v.seatBriefly("flv")
+
+	v.endShow()
+	v.beginShow(v.encoderKey)
+	countEnds := func() int { return len(v.front.Log.Lines("session ended", `"kind":"flv"`)) }
+	waittest.Eventually(t, "the guest is disconnected", func() bool { return len(v.front.Log.Lines("session ended", "next show")) > 0 })
+
+	isBad.Store(true)
+	before := countEnds()
+	guest = v.seat("flv", guest.query, 1, 1)
+	waittest.Eventually(t, "upstream decides", func() bool { return guest.shows()[v.show] || countEnds() > before })
 	v.judge()
 }

@@ -56,8 +56,9 @@ func (r *Router) awaitShowStart(ctx context.Context, s *session) (mayBegin bool,
 }
 
 // confirmShowStart repeats the checks of a new encoder before it reaches its origin, because it may have waited for seconds.
+// The stream may have had no origin before, or one that was down.
 func (r *Router) confirmShowStart(ctx context.Context, s *session) error {
-	if s.hasBegunShow { // an origin that was down may be back
+	if s.foundNoShow {
 		if err := r.checkUnseenEncoder(ctx, s.Request.Stream, s.isLastEncoder()); err != nil {
 			return err
 		}

@@ -209,8 +209,11 @@ func (r *Router) signPull(ctx context.Context, stream lb.Stream, isOfHLS bool, q
 	}
 
 	viewers := slices.DeleteFunc(r.OfStream(stream), func(e *sessions.Entry) bool {
-		isWaiting := r.gate.upstream == nil && e.Bytes() == 0          // a pull without media would not outlive its end
-		isOpenToAll := r.gate.remote == nil && e.Permit().Show() == "" // without a token, upstream may not have told
+		until := e.Grant().Until
+		hasExpired := !until.IsZero() && until.Before(time.Now()) // the pull may wait upstream until the next show
+
+		isWaiting := r.gate.upstream == nil && e.Bytes() == 0 && !hasExpired // a pull without media would not outlive its end
+		isOpenToAll := r.gate.remote == nil && e.Permit().Show() == ""       // without a token, upstream may not have told
 
 		return !e.Request.Shared || e.Request.Kind.IsPolled() || isOpenToAll || isWaiting
 	})

@@ -189,13 +189,13 @@ func (r *Router) open(ctx context.Context, s *session) error {
 	r.gate.awaitFirstContact(ctx, &s.Request)
 	s.joinLatestShow()
 	s.contested = s.Request.Publish && (r.gate.isPublished(s.Request.Stream) || s.isOfferedElsewhere(ctx))
-	mayBeginShow, err := r.awaitShowStart(ctx, s)
+	s.foundNoShow, err = r.awaitShowStart(ctx, s)
 	if err != nil {
 		r.leave(s, proxy.Usage{}, s.contested)
 		return err
 	}
 
-	s.hasBegunShow = mayBeginShow && r.beginShow(unbounded, s)
+	s.hasBegunShow = s.foundNoShow && r.beginShow(unbounded, s)
 
 	hasStartedChannel := r.startChannel(unbounded, &s.Request)
 	if hasStartedChannel { // that show has begun for this very viewer

@@ -25,6 +25,7 @@ type session struct {
 	router       *Router
 	hooked       hookedStreams
 	contested    bool // a publisher that found its stream published
+	foundNoShow  bool // a publisher that begins one, or returns from a break
 	hasBegunShow bool
 	end          sync.Once
 	counted      atomic.Bool   // Count has been called

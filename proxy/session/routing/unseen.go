@@ -47,7 +47,8 @@ func (r *Router) checkUnseenEncoder(ctx context.Context, stream lb.Stream, isLas
 		return nil
 	}
 
-	if !r.isMemberMissing() && !r.config.Shows.HasOpenFeed(stream) {
+	isInDoubt := r.isMemberMissing() || r.config.Shows.HasOpenFeed(stream)
+	if !isInDoubt && (!r.config.ServesAlone || r.hasAskedAll(ctx)) { // gossip needs seconds to miss a member
 		return nil
 	}
 

@@ -95,6 +95,44 @@ func TestOnlyTheLastEncoderReturnsToAnOriginWithoutAnAPI(t *testing.T) {
 	}
 }
 
+// Such a stream has no origin yet when its encoder is first checked.
+func TestRefusedEncoderHasNoBreakToReturnFrom(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPeerOn(t, newStore(t), routing.Config{ServesAlone: true})
+		p.shows.SetBreak(time.Hour)
+		p.publisher.Store(nil)
+		p.Release(p.lease)
+		go p.router.Run(t.Context()) //nolint:errcheck // it returns nil
+
+		for range 2 {
+			time.Sleep(time.Minute)
+			p.shows.End(t.Context(), stream, time.Now())
+			_ = p.Forget(t.Context(), stream)
+
+			_, err := p.open(t, true)
+			requireErr(t, "the encoder", err, lb.ErrUndecided)
+		}
+	})
+}
+
+func TestPeerThatMayWorkAloneNeedsAnAnswerFromEachMember(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPeerOn(t, newStore(t), routing.Config{ServesAlone: true})
+		p.publisher.Store(nil)
+		p.Release(p.lease)
+
+		silent := group.Member{ID: "q", Name: "q", State: group.Alive}
+		p.group.Connect(group.Backend{
+			Known:   func() []group.Member { return append(withFailedMember()[:1], silent) },
+			Live:    func() []group.Member { return []group.Member{silent} },
+			AskPeer: func(context.Context, string, []byte) ([]byte, error) { return nil, context.DeadlineExceeded },
+		})
+
+		_, err := p.open(t, true)
+		requireErr(t, "the encoder", err, lb.ErrUndecided)
+	})
+}
+
 func TestEndShowSucceedsOnlyWhenPeersThatAreCutOffHaveSeenTheEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := startMajorityPeer(t)
