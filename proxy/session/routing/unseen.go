@@ -23,7 +23,8 @@ var (
 
 // awaitUnseenEncoder is checkUnseenEncoder, but waits until ctx ends.
 func (r *Router) awaitUnseenEncoder(ctx context.Context, stream lb.Stream, isLastEncoder bool) error {
-	if r.checkUnseenEncoder(ctx, stream, isLastEncoder) == nil {
+	err := r.checkUnseenEncoder(ctx, stream, isLastEncoder)
+	if err == nil {
 		return nil
 	}
 
@@ -32,7 +33,7 @@ func (r *Router) awaitUnseenEncoder(ctx context.Context, stream lb.Stream, isLas
 	}
 
 	for {
-		err := r.checkUnseenEncoder(ctx, stream, isLastEncoder)
+		err = r.checkUnseenEncoder(ctx, stream, isLastEncoder)
 		if err == nil || !jobs.Sleep(ctx, fenceInterval) {
 			return err
 		}
@@ -40,7 +41,7 @@ func (r *Router) awaitUnseenEncoder(ctx context.Context, stream lb.Stream, isLas
 }
 
 // checkUnseenEncoder returns nil if a guarded stream has no encoder but those at the peers that answer. It asks the
-// stream's origin only while a member is missing, or has not reported its encoder's end.
+// stream's origin only while a member is out of reach, or has not reported its encoder's end.
 func (r *Router) checkUnseenEncoder(ctx context.Context, stream lb.Stream, isLastEncoder bool) error {
 	_, origin, isPlaced := r.Balancer().Lookup(stream)
 	if !isPlaced || r.config.PublishersAt == nil || !r.config.Shows.IsGuarded(stream) {
