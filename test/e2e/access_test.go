@@ -15,6 +15,7 @@ import (
 	"srsx/proxy/admin"
 	"srsx/test/kit/origintest"
 	"srsx/test/kit/peertest"
+	"srsx/test/kit/waittest"
 )
 
 const (
@@ -115,6 +116,11 @@ func TestPeerThatStopsPassesOnItsViewersWithExpiredAddresses(t *testing.T) {
 	time.Sleep(time.Until(signed.Expires) + time.Second)
 
 	second := join("peer3")
+	waittest.Eventually(t, "gossip has brought the new peer", func() bool {
+		members, _ := first.Members(t.Context())
+		return members["peer3"].State == "alive"
+	})
+
 	first.Signal(t, os.Interrupt)
 	first.Code(t, time.Minute)
 	leader.Kill()
