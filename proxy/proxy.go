@@ -28,7 +28,7 @@ var (
 	ErrSlow         = errors.New("client reads too slowly")
 	ErrRevoked      = fmt.Errorf("%w: its stream key was revoked", ErrKicked)
 	ErrLocked       = fmt.Errorf("%w: it has no stream key, and the next show needs one", ErrKicked)
-	ErrNextShow     = fmt.Errorf("%w: it is not admitted to the next show", ErrKicked)
+	ErrNextShow     = fmt.Errorf("not admitted to the next show%.0w", ErrKicked) // without its text: no operator has acted
 	ErrShowEnded    = fmt.Errorf("%w: its show was ended", ErrKicked)
 	ErrEdgeRemoved  = fmt.Errorf("%w: the token of its edge was removed", ErrKicked)
 	ErrTokenRemoved = fmt.Errorf("%w: the token of its preview was removed", ErrKicked)

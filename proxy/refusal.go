@@ -29,6 +29,9 @@ var (
 	ErrRefused     = errors.New("refused by the origin")
 )
 
+// ErrUnknownShow is an [lb.ErrUndecided], with the same text, for a client that might get or feed the wrong guarded show.
+var ErrUnknownShow = fmt.Errorf("%w", lb.ErrUndecided)
+
 // ErrLoginNeeded is an origin's challenge to a client that has shown no password. Clients of RTSP always start that way,
 // so it says nothing about the origin's health.
 var ErrLoginNeeded = fmt.Errorf("%w: %w", ErrRefused, Refusal{Status: http.StatusUnauthorized, Reason: "a password is needed"})

@@ -90,6 +90,8 @@ func (b builder) peerRemoval(synopsis, help string, do action) *cli.Command {
 		warning := fmt.Sprintf("%s is alive (sessions: %s); to retire a living peer, run srsx leave there", member.text("name"), member.text("sessions"))
 		if alive && c.isInteractive() {
 			c.note("%s", warning)
+		} else if c.isInteractive() {
+			c.note("a peer that is only cut off looks dead too; power its host off first, or private shows can get mixed")
 		}
 		if err := c.confirm(ctx); err != nil {
 			return err

@@ -80,7 +80,7 @@ func allHelpTexts() helpTexts {
 		"session list":    {examples: "srsx session list -stream live/cam"},
 		"session inspect": {examples: "srsx session inspect 4194965565090886"},
 		"session kick": {
-			about:    "The client may connect again. To keep it out, use `srsx key revoke`.",
+			about:    "The client may connect again, and an HLS player does so by itself. To keep it out, use `srsx key revoke`.",
 			examples: "srsx session kick 4194965565090886",
 		},
 		"channel": {
@@ -234,7 +234,10 @@ func allHelpTexts() helpTexts {
 			about:    "It acts on the peer at `-addr`. For a dead peer, use `srsx force-leave`.",
 			examples: "srsx leave\nsrsx leave -addr peer3.example.com -token @token",
 		},
-		"force-leave":  {about: "Run it at any other peer. For a living peer, use `srsx leave` there.", examples: "srsx force-leave peer3"},
+		"force-leave": {
+			about:    "Power the peer's host off, and run this at any other peer. For a living peer, use `srsx leave` there.",
+			examples: "srsx force-leave peer3",
+		},
 		"raft inspect": {examples: "srsx raft inspect peer2"},
 		"raft remove-peer": {
 			about:    "To retire a peer, you usually want `srsx leave` or `srsx force-leave`.",

@@ -169,7 +169,9 @@ func TestRemovingALivingPeerSaysSo(t *testing.T) {
 			t.Fatal(err)
 		}
 		code := agenttest.Main(t.Context(), command.Process{Args: args, Env: agenttest.NoEnv, Stdin: terminal.program, Stdout: io.Discard, Stderr: terminal.program})
-		if before, _, asked := strings.Cut(terminal.all(), "[y/N]"); !asked || code != command.ExitFailed || strings.Contains(before, "is alive") != alive {
+		before, _, asked := strings.Cut(terminal.all(), "[y/N]")
+		hasRightWarning := strings.Contains(before, "is alive") == alive && strings.Contains(before, "power its host off") != alive
+		if !asked || code != command.ExitFailed || !hasRightWarning {
 			t.Errorf("%s at a terminal = %d, %q", line, code, before)
 		}
 		if code, _, errs := agenttest.Run(args[1:]...); code != command.ExitOK || strings.Contains(errs, "is alive") != alive {

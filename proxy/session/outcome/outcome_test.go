@@ -39,6 +39,7 @@ func TestOnlyFaultsOfTheServiceCount(t *testing.T) {
 		{"rtmp new encoder", &proxy.LimitError{PerClient: true}, ""},
 		{"rtmp new encoder", proxy.ErrForbidden, ""},
 		{"rtmp new encoder", errors.Join(lb.ErrUndecided, context.Canceled), ""},
+		{"rtmp new encoder", proxy.ErrUnknownShow, outcome.UnknownShow},
 		{"flv new", proxy.ErrNoDecision, outcome.NoDecision},
 		{"flv new unpublished", lb.ErrNoOrigin, ""},
 		{"flv new unpublished", lb.ErrUndecided, outcome.Undecided},

@@ -21,6 +21,7 @@ const (
 	NoOrigin     Reason = "no-origin"
 	NoRoom       Reason = "no-room"
 	Undecided    Reason = "undecided"
+	UnknownShow  Reason = "unknown-show"
 	Limit        Reason = "limit"
 	NoDecision   Reason = "no-decision"
 	OriginFailed Reason = "origin-failed"
@@ -42,6 +43,9 @@ func explain(r Reason) (text, do string) {
 		return "no origin for their stream had room", "add an origin, or raise its limits; srsx capacity -origins shows them"
 	case Undecided:
 		return "no origin is chosen in time", "check the disk and the network of the leader, or Redis; run srsx doctor"
+	case UnknownShow:
+		return "a private show cannot be told from the last one",
+			`look for a missing peer in srsx members, and give the peers each origin's API; "client refused" in the log has the cause`
 	case Limit:
 		return "a limit is reached", "raise it in the section limits, or add a peer or an edge"
 	case NoDecision:
@@ -72,6 +76,8 @@ func knownReason(err error) (reason Reason, isKnown bool) {
 		return noFault, true
 	case isAny(err, proxy.ErrNoDecision):
 		return NoDecision, true
+	case isAny(err, proxy.ErrUnknownShow):
+		return UnknownShow, true
 	case isAny(err, lb.ErrUndecided):
 		return Undecided, true
 	case isAny(err, lb.ErrNoRoom):

@@ -22,7 +22,7 @@ func (r *Router) EndShow(ctx context.Context, stream lb.Stream) (hadEncoder bool
 		return false, gaps, fmt.Errorf("%w: this peer knows no show of %s", lb.ErrNotFound, r.config.Access.RedactStream(stream).Short())
 	}
 
-	mayBeCutOff := r.isMemberMissing() && r.config.Shows.HasOpenFeed(stream) // the leader then finds the stream at its origin
+	mayBeCutOff := r.mayHaveCutOffPeer(stream) && r.config.Shows.HasOpenFeed(stream) // the leader then finds the stream at its origin
 	if placement, _, _ := r.Balancer().Lookup(stream); placement.Found() && !mayBeCutOff {
 		return false, gaps, fmt.Errorf("%w: this stream reaches its origin without srsx, so it has no shows; publish it to a peer", lb.ErrNotFound)
 	}
@@ -37,7 +37,7 @@ func (r *Router) EndShow(ctx context.Context, stream lb.Stream) (hadEncoder bool
 
 	hadEncoder = wasPublished || slices.ContainsFunc(replies, func(reply group.Reply[bool]) bool { return reply.Answer })
 
-	if err == nil && (len(gaps.Silent) > 0 || r.isMemberMissing()) {
+	if err == nil && (len(gaps.Silent) > 0 || r.mayHaveCutOffPeer(stream)) {
 		err = r.awaitEndElsewhere(ctx, stream)
 	}
 

@@ -27,7 +27,7 @@ import (
 
 const callShowsOnAir = group.Call[group.Nothing, showsOnAir](group.ShowsOnAir)
 
-var errFenced = fmt.Errorf("%w: this peer is cut off from others, and cannot tell which show is on air", lb.ErrUndecided)
+var errFenced = fmt.Errorf("%w: this peer is cut off from others, and cannot tell which show is on air", proxy.ErrUnknownShow)
 
 // showsOnAir is what a peer knows better than the log.
 type showsOnAir struct {
@@ -75,6 +75,10 @@ func (k *fenceKeeper) review(ctx context.Context) {
 
 	r := k.router
 	next := &showFence{}
+
+	if r.isMemberMissing() {
+		r.missedAt.Store(time.Now().UnixMilli())
+	}
 
 	k.wasInContact = k.look(ctx, next)
 	if k.wasInContact {
@@ -302,11 +306,11 @@ func (r *Router) awaitMajority(ctx context.Context, stream lb.Stream) error {
 }
 
 // timeForFences returns how long the encoder of a new show waits, so that peers which are cut off see the end of the last.
-func (r *Router) timeForFences(gaps group.Gaps, wait time.Duration) time.Duration {
+func timeForFences(gaps group.Gaps, mayBeCutOff bool, wait time.Duration) time.Duration {
 	switch {
 	case len(gaps.Silent) > 0: // it has yet to notice that it is cut off
 		return 2 * wait
-	case r.isMemberMissing():
+	case mayBeCutOff:
 		return wait
 	default:
 		return 0

@@ -39,7 +39,7 @@ func (r *Router) awaitShowStart(ctx context.Context, s *session) (mayBegin bool,
 		return false, err
 	}
 
-	mayBegin = r.mayBeginShow(s)
+	mayBegin = r.mayBeginShow(ctx, s)
 	if !mayBegin && s.isNewEncoder() {
 		mayBegin, err = r.judgeRival(ctx, s)
 	}
@@ -68,13 +68,13 @@ func (r *Router) confirmShowStart(ctx context.Context, s *session) error {
 }
 
 // mayBeginShow reports whether a session is a publisher that finds no show running.
-func (r *Router) mayBeginShow(s *session) bool {
+func (r *Router) mayBeginShow(ctx context.Context, s *session) bool {
 	stream := s.Request.Stream
 	if !s.Request.Publish || !s.contested {
 		return s.Request.Publish
 	}
 
-	wasInterrupted := r.config.Shows.HasOpenFeed(stream) && r.gate.mayHaveOrphan(stream)
+	wasInterrupted := r.config.Shows.HasOpenFeed(stream) && r.gate.mayHaveOrphan(stream) && !r.isStillFed(ctx, stream)
 	if wasInterrupted || r.config.Shows.IsClosed(stream) {
 		return true
 	}
@@ -102,6 +102,7 @@ func (r *Router) beginShow(ctx context.Context, s *session) bool {
 	stream := s.Request.Stream
 	_, _, isPlaced := r.Balancer().Lookup(stream)
 	followsAnother := isPlaced && r.config.Shows.Latest(stream).ID != ""
+	mayBeCutOff := r.mayHaveCutOffPeer(stream)
 
 	s.isUndecided.Store(true) // first, so that its own show does not end it
 	next := nextShow{Stream: stream, Show: r.config.Shows.Begin(ctx, stream, s.encoder()), Within: renewalTime}
@@ -121,7 +122,7 @@ func (r *Router) beginShow(ctx context.Context, s *session) bool {
 	began := time.Now()
 	gaps := r.announceShow(ctx, next)
 	if followsAnother {
-		jobs.Sleep(ctx, r.timeForFences(gaps, next.Within)-time.Since(began))
+		jobs.Sleep(ctx, timeForFences(gaps, mayBeCutOff, next.Within)-time.Since(began))
 	}
 
 	return true

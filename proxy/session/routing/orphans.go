@@ -16,8 +16,8 @@ import (
 // meanwhile. Such an orphan looks like a stream that reaches the origin without srsx.
 
 var (
-	errOrphaned = fmt.Errorf("%w: the last show was interrupted, and its origin may still have it", lb.ErrUndecided)
-	errJustOver = fmt.Errorf("%w: the last show has just ended, and the next is not on air yet", lb.ErrUndecided)
+	errOrphaned = fmt.Errorf("%w: the last show was interrupted, and its origin may still have it", proxy.ErrUnknownShow)
+	errJustOver = fmt.Errorf("%w: the last show has just ended, and the next is not on air yet", proxy.ErrUnknownShow)
 )
 
 // mayHaveOrphan reports whether an origin may serve a guarded show that is over.

@@ -35,6 +35,7 @@ type Router struct {
 	showQuestions singleflight.Group // see hasAskedAll
 
 	aloneSince atomic.Pointer[time.Time] // see rejoinJob; usually nil
+	missedAt   atomic.Int64              // when a member was last missing, in Unix milliseconds
 }
 
 // New returns a router that places streams with balancer.
@@ -64,6 +65,7 @@ func New(balancer lb.Balancer, config Config) *Router {
 	callShowsOnAir.Serve(r.config.Group, r.answerShowsOnAir)
 	if config.PublishersAt != nil {
 		r.gate.fence.Store(&showFence{})
+		r.missedAt.Store(time.Now().UnixMilli()) // it cannot know of the time before
 	}
 
 	promauto.With(config.Metrics).NewGaugeFunc(
@@ -188,7 +190,7 @@ func (r *Router) open(ctx context.Context, s *session) error {
 
 	r.gate.awaitFirstContact(ctx, &s.Request)
 	s.joinLatestShow()
-	s.contested = s.Request.Publish && (r.gate.isPublished(s.Request.Stream) || s.isOfferedElsewhere(ctx))
+	s.contested = s.Request.Publish && (r.isOnAir(ctx, s.Request.Stream) || s.isOfferedElsewhere(ctx))
 	s.foundNoShow, err = r.awaitShowStart(ctx, s)
 	if err != nil {
 		r.leave(s, proxy.Usage{}, s.contested)

@@ -25,6 +25,17 @@ var errShowIsTaken = fmt.Errorf("%w: another encoder has this guarded show; stop
 // isNewEncoder is false for a channel, and for an encoder that another peer or process has admitted.
 func (s *session) isNewEncoder() bool { return s.Request.Publish && s.Request.Permit == nil }
 
+// isOnAir reports whether a stream has a publisher. The placement does not say at which peer. So if another peer releases
+// a refused encoder or a grace, the stream is unpublished until the first encoder's peer has corrected that.
+func (r *Router) isOnAir(ctx context.Context, stream lb.Stream) bool {
+	return r.gate.isPublished(stream) || r.isStillFed(ctx, stream)
+}
+
+// isStillFed reports whether a guarded show has its encoder, at a peer that answers within peerAnswerTime.
+func (r *Router) isStillFed(ctx context.Context, stream lb.Stream) bool {
+	return r.config.Shows.HasOpenFeed(stream) && r.hasSeenEncoder(context.WithoutCancel(ctx), stream)
+}
+
 // claimShow is for a publisher that this peer has authenticated, or that the origin has accepted.
 func (s *session) claimShow(ctx context.Context) {
 	shows := s.connector.config.Shows
@@ -104,7 +115,7 @@ func (r *Router) awaitTurn(ctx context.Context, s *session) error {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 
-	for r.gate.isPublished(stream) {
+	for r.isOnAir(ctx, stream) {
 		if err := s.checkHandover(); err != nil { // this process would not hear that the first has left
 			return err
 		}

@@ -18,6 +18,7 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/session/access"
 	"srsx/proxy/session/routing"
+	"srsx/proxy/session/sessions"
 	"srsx/proxy/session/show"
 	"srsx/test/kit/routertest"
 )
@@ -192,6 +193,54 @@ func TestWrongPasswordDoesNotOwnAShow(t *testing.T) {
 		performer.End(proxy.ErrPublisherLost)
 		if got := h.fateOf("token=right"); got != "same show" {
 			t.Errorf("the performer returns: %s; want the same show", got)
+		}
+	})
+}
+
+// A peer that releases a refused encoder unpublishes the stream, until the peer of the first has corrected that.
+func TestShowOutlastsAMomentAsUnpublished(t *testing.T) {
+	for name, after := range map[string]time.Duration{"as the rival comes": 0, "while it waits": 300 * time.Millisecond} {
+		synctest.Test(t, func(t *testing.T) {
+			first := sessions.Publishers{Oldest: time.Now()}
+			p := newPeerOn(t, newStore(t), routing.Config{
+				PublishedElsewhere: func(context.Context, lb.Stream) sessions.Publishers { return first },
+				EvictElsewhere:     func(context.Context, lb.Stream, sessions.Credentials) time.Duration { return time.Millisecond },
+			})
+			go p.router.Run(t.Context()) //nolint:errcheck // it returns nil
+			time.Sleep(time.Minute)
+
+			p.shows.Claim(t.Context(), stream, "anna")
+			p.shows.OpenFeed(t.Context(), stream, 1, first.Oldest)
+			onAir := p.shows.Latest(stream).ID
+
+			time.AfterFunc(after, func() { p.Release(p.lease) })
+			time.Sleep(time.Millisecond)
+
+			_, err := p.open(t, true)
+			requireErr(t, name, err, proxy.ErrForbidden)
+
+			if p.shows.Latest(stream).ID != onAir {
+				t.Errorf("%s: the show is over", name)
+			}
+		})
+	}
+}
+
+func TestBreakDoesNotCountFromAMomentAsUnpublished(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := openTheatre(t, newStore(t))
+		h.shows.SetBreak(time.Minute)
+		encoder, _ := h.perform("key=anna")
+		time.Sleep(time.Minute)
+
+		h.shows.End(t.Context(), stream, time.Now())
+		time.Sleep(5 * time.Minute)
+
+		encoder.End(io.EOF)
+		time.Sleep(30 * time.Second)
+
+		if got := h.fateOf("key=anna"); got != "same show" {
+			t.Errorf("the encoder returns within its break: %s", got)
 		}
 	})
 }

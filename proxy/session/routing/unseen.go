@@ -6,6 +6,7 @@ import (
 
 	"srsx/lb"
 	"srsx/lb/jobs"
+	"srsx/proxy"
 	"srsx/proxy/session/sessions"
 )
 
@@ -16,9 +17,9 @@ import (
 // If the origin's API is off or refuses this peer, only the last encoder itself may begin a show. It has left the other peer.
 
 var (
-	errUnseenEncoder = fmt.Errorf("%w: the origin may still have the last encoder, at a peer that is cut off; stop that encoder", lb.ErrUndecided)
+	errUnseenEncoder = fmt.Errorf("%w: the origin may still have the last encoder, at a peer that is cut off; stop that encoder", proxy.ErrUnknownShow)
 	errCannotAsk     = fmt.Errorf("%w: a missing peer may have an encoder of this stream, and this peer cannot ask the origin; "+
-		"give the peers the origin's API, or run srsx force-leave for a dead peer", lb.ErrUndecided)
+		"give the peers the origin's API, or run srsx force-leave for a dead peer", proxy.ErrUnknownShow)
 )
 
 // awaitUnseenEncoder is checkUnseenEncoder, but waits until ctx ends.
@@ -62,6 +63,14 @@ func (r *Router) checkUnseenEncoder(ctx context.Context, stream lb.Stream, isLas
 }
 
 func (r *Router) isMemberMissing() bool { return r.config.Group.Size() < len(r.config.Group.Names()) }
+
+// mayHaveCutOffPeer reports whether a peer may serve the last show of a stream without hearing of its end. That need not
+// be a member: the operator may have taken it for dead, and removed it.
+func (r *Router) mayHaveCutOffPeer(stream lb.Stream) bool {
+	last := r.config.Shows.LastFed(stream)
+
+	return r.isMemberMissing() || (last != "" && r.missedAt.Load() > last.Began().UnixMilli())
+}
 
 // checkNoPublisherAt needs no answer from an origin's API if a peer has reported the last encoder's end. With
 // Config.ServesAlone, the other side may have begun another show since.

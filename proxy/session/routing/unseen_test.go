@@ -35,7 +35,7 @@ func TestNextShowWaitsForTheEndOfAnEncoderThatIsOutOfReach(t *testing.T) {
 		"the origin lists it":    {func(*cutOffPeer) {}, lb.ErrUndecided},
 		"its API is silent":      {func(p *cutOffPeer) { p.hasSilentAPI.Store(true) }, lb.ErrUndecided},
 		"the origin has lost it": {func(p *cutOffPeer) { p.publisher.Store(new("")) }, nil},
-		"it has no API":          {func(p *cutOffPeer) { p.publisher.Store(nil) }, lb.ErrUndecided},
+		"it has no API":          {func(p *cutOffPeer) { p.publisher.Store(nil) }, proxy.ErrUnknownShow},
 		"it has no API, and the member was removed": {
 			func(p *cutOffPeer) {
 				p.publisher.Store(nil)
@@ -175,5 +175,29 @@ func TestEncoderThatHasLostItsOriginGivesNoPassageThroughAFence(t *testing.T) {
 		requireErr(t, "the guest while the encoder looks for its origin", context.Cause(guest.Context()), lb.ErrUndecided)
 
 		encoder.End(proxy.ErrOriginLost)
+	})
+}
+
+// force-leave also removes a peer that is only cut off, and still has guests.
+func TestNextShowWaitsForTheFenceOfARemovedMember(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := startMajorityPeer(t)
+		p.publisher.Store(new(""))
+		p.group.Connect(group.Backend{Known: func() []group.Member { return withFailedMember()[:1] }})
+		time.Sleep(time.Second)
+
+		for i, want := range []time.Duration{3 * time.Second, 0} {
+			began := time.Now()
+			encoder, err := p.open(t, true)
+			requireErr(t, "an encoder", err, nil)
+
+			if waited := time.Since(began); waited != want {
+				t.Errorf("show %d after the removal waits %v; want %v", i+1, waited, want)
+			}
+
+			p.shows.OpenFeed(t.Context(), stream, 1, began.Add(-time.Second))
+			encoder.End(nil)
+			time.Sleep(time.Second)
+		}
 	})
 }

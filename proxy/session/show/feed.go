@@ -132,6 +132,15 @@ func (r *Register) HasOpenFeed(stream lb.Stream) bool {
 	return r.HasShows() && r.feedOf(stream).session != 0
 }
 
+// LastFed returns the last show whose media an origin has taken, or else the latest. It may be empty.
+func (r *Register) LastFed(stream lb.Stream) ID {
+	if !r.HasShows() {
+		return ""
+	}
+
+	return cmp.Or(r.feedOf(stream).show, r.Latest(stream).ID)
+}
+
 // WasFedBy reports whether an encoder has the credentials of the last one that sent media.
 func (r *Register) WasFedBy(stream lb.Stream, encoder string) bool {
 	return r.HasShows() && r.feedOf(stream).encoder == encoder

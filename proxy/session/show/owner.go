@@ -10,7 +10,8 @@ import (
 
 // Claim makes an encoder the owner of a guarded stream's show. Call it only when the encoder is known
 // to be admitted: a client with a wrong password must not keep the right one out. An empty encoder stands for the one that
-// has begun the show. Claim does not block.
+// has begun the show. Claim also ends a break, since a stream can be unpublished for a moment while its encoder sends.
+// It does not block.
 func (r *Register) Claim(ctx context.Context, stream lb.Stream, encoder string) {
 	if !r.IsGuarded(stream) {
 		return
@@ -18,8 +19,8 @@ func (r *Register) Claim(ctx context.Context, stream lb.Stream, encoder string) 
 
 	s := r.stateOf(keyOf(stream))
 	encoder = cmp.Or(encoder, s.encoder)
-	isOwner := s.isOwned && s.encoder == encoder
-	if isOwner || s.phase == closed || encoder == "" || r.store.Tables().Len() >= maxRows {
+	isNoted := s.isOwned && s.encoder == encoder && s.phase != inBreak
+	if isNoted || s.phase == closed || encoder == "" || r.store.Tables().Len() >= maxRows {
 		return
 	}
 
