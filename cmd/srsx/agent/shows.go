@@ -49,6 +49,10 @@ func (a *agent) publishersAt() routing.ListPublishers {
 	}
 }
 
+func (a *agent) hasMediaAt(ctx context.Context, origin lb.Origin, stream lb.Stream) bool {
+	return a.kinds.Client(origin).HasMedia(ctx, kind.Stream{VHost: stream.VHost, Path: stream.App + "/" + stream.Name})
+}
+
 // watchFreezes has nothing to do at a single peer, where no show can begin while it stands still.
 func (a *agent) watchFreezes(ctx context.Context) error {
 	if a.backend.Fleet != nil {

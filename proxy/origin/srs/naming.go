@@ -121,7 +121,7 @@ func (a announcement) send(ctx context.Context, tcp net.Conn) error {
 	}
 
 	const last = 3 // transaction
-	conn.QueueCommand(connectCommand(a.host, a.app))
+	conn.QueueCommand(kind.ConnectCommand(a.host, a.app))
 	conn.QueueCommand(rtmpwire.Command{Name: "releaseStream", Transaction: 2, Args: []any{a.name}})
 	conn.QueueCommand(rtmpwire.Command{Name: "FCPublish", Transaction: last, Args: []any{a.name}})
 	for {
@@ -135,10 +135,4 @@ func (a announcement) send(ctx context.Context, tcp net.Conn) error {
 			_ = half.CloseWrite() // the next read fails too
 		}
 	}
-}
-
-func connectCommand(host, app string) rtmpwire.Command {
-	props := []rtmpwire.Property{{Name: "app", Value: app}, {Name: "tcUrl", Value: "rtmp://" + host + "/" + app}}
-
-	return rtmpwire.Command{Name: "connect", Transaction: 1, Object: rtmpwire.Object{Props: props}}
 }

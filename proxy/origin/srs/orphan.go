@@ -6,12 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
-	"path"
 	"regexp"
 	"sync/atomic"
 	"time"
 
-	"srsx/lb"
 	"srsx/lb/jobs"
 	"srsx/proxy/origin/kind"
 	"srsx/proxy/panics"
@@ -45,19 +43,18 @@ func (o *orphans) DropOrphan(ctx context.Context, c kind.Client, s kind.Stream) 
 	api := c.Origin.Endpoints.API[0]
 	publisher := "/api/v1/clients/" + url.PathEscape(s.Publisher) // one connection, so never a later publisher
 
-	tcp, err := c.Uplink.DialForCheck(ctx, c.Origin.Endpoints.RTMP[0])
+	silent, cancel := context.WithCancelCause(ctx) // ends as soon as there is a doubt
+	defer cancel(nil)
+
+	conn, err := c.Play(silent, s)
 	if err != nil {
 		return err
 	}
 
-	silent, cancel := context.WithCancelCause(ctx) // ends as soon as there is a doubt
-	defer cancel(nil)
-	context.AfterFunc(silent, func() { _ = tcp.Close() })
-
 	p := player{started: make(chan struct{})}
 	go func() {
 		defer panics.Recover(cancel)
-		cancel(p.playUntilLive(rtmpwire.NewConn(tcp, stepTimeout), s))
+		cancel(p.playUntilLive(conn))
 	}()
 
 	select {
@@ -98,16 +95,7 @@ type player struct {
 }
 
 // playUntilLive returns errLive at the first media after the burst, or the error that ends the connection.
-func (p *player) playUntilLive(conn *rtmpwire.Conn, s kind.Stream) error {
-	err := rtmpwire.Connect(conn)
-	if err != nil {
-		return err
-	}
-
-	conn.QueueCommand(connectCommand(cmp.Or(s.VHost, lb.DefaultVHost), path.Dir(s.Path)))
-	conn.QueueCommand(rtmpwire.Command{Name: "createStream", Transaction: 2})
-	conn.QueueCommand(rtmpwire.Command{Name: "play", StreamID: 1, Args: []any{path.Base(s.Path)}})
-
+func (p *player) playUntilLive(conn *rtmpwire.Conn) error {
 	var startedAt time.Time
 	for {
 		m, err := conn.ReadMessage()

@@ -66,6 +66,8 @@ type Config struct {
 	CheckTimeout time.Duration
 	// PublishersAt is needed at a peer that can lose contact with others; see fence.go.
 	PublishersAt ListPublishers
+	// HasMediaAt, if set, plays a stream at an origin that has no API. It returns when ctx ends, and false proves nothing.
+	HasMediaAt func(ctx context.Context, origin lb.Origin, stream lb.Stream) bool
 	// IsLogSilent, if set, tells of a lost log sooner than the balancer does.
 	IsLogSilent func() bool
 	// ServesAlone means that the balancer may report [lb.ErrAlone].

@@ -8,6 +8,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/session/routing"
 	"srsx/proxy/session/show"
 )
 
@@ -132,7 +133,7 @@ func (handedOver) ConfirmShow(context.Context, lb.Stream, show.ID) error { retur
 func TestOldProcessTakesNoNewEncoderOfAGuardedShow(t *testing.T) {
 	for _, delay := range []time.Duration{0, time.Second} {
 		synctest.Test(t, func(t *testing.T) {
-			p := startMajorityPeer(t) // the encoder waits for 3 s there
+			p := startMajorityPeer(t, routing.Config{}) // the encoder waits for 3 s there
 			p.publisher.Store(new(""))
 
 			time.AfterFunc(delay, func() { p.router.SetBalancer(handedOver{p}) })

@@ -15,11 +15,13 @@ import (
 // origin lists no publisher, and then waits for the fences.
 //
 // If the origin's API is off or refuses this peer, only the last encoder itself may begin a show. It has left the other peer.
+// Two performers may share credentials, and a removed peer may be alive. So no show begins while the origin plays the stream.
 
 var (
 	errUnseenEncoder = fmt.Errorf("%w: the origin may still have the last encoder, at a peer that is cut off; stop that encoder", proxy.ErrUnknownShow)
 	errCannotAsk     = fmt.Errorf("%w: a missing peer may have an encoder of this stream, and this peer cannot ask the origin; "+
 		"give the peers the origin's API, or run srsx force-leave for a dead peer", proxy.ErrUnknownShow)
+	errStillPlays = fmt.Errorf("%w: the origin still plays this stream; stop its last encoder, or give the peers the origin's API", proxy.ErrUnknownShow)
 )
 
 // awaitUnseenEncoder is checkUnseenEncoder, but waits until ctx ends.
@@ -88,15 +90,25 @@ func (r *Router) checkNoPublisherAt(ctx context.Context, origin lb.Origin, strea
 	switch {
 	case ids[stream] != "":
 		return errUnseenEncoder
-	case err == nil || !mayBeOnAir:
+	case err == nil:
 		return nil
-	case ctx.Err() != nil || isNoAnswer(err):
+	case mayBeOnAir && (ctx.Err() != nil || isNoAnswer(err)):
 		return errUnseenEncoder
-	case isLastEncoder || r.hasAskedAll(ctx):
-		return nil
-	default:
+	case mayBeOnAir && !isLastEncoder && !r.hasAskedAll(ctx):
 		return errCannotAsk
+	case r.hasMediaAt(context.WithoutCancel(ctx), origin, stream):
+		return errStillPlays
+	default:
+		return nil
 	}
+}
+
+// hasMediaAt takes fenceTimeout at most.
+func (r *Router) hasMediaAt(ctx context.Context, origin lb.Origin, stream lb.Stream) bool {
+	ctx, cancel := context.WithTimeout(ctx, fenceTimeout)
+	defer cancel()
+
+	return r.config.HasMediaAt != nil && r.config.HasMediaAt(ctx, origin, stream)
 }
 
 // hasSeenEncoder reports whether a peer that answers has an encoder. The origin then decides between the two.

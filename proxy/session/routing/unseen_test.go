@@ -13,10 +13,10 @@ import (
 )
 
 // startMajorityPeer returns a peer that has the log. A member that is missing has had the show's encoder.
-func startMajorityPeer(t *testing.T) *cutOffPeer {
+func startMajorityPeer(t *testing.T, config routing.Config) *cutOffPeer {
 	t.Helper()
 
-	p := newPeerOn(t, newStore(t), routing.Config{})
+	p := newPeerOn(t, newStore(t), config)
 	go p.router.Run(t.Context()) //nolint:errcheck // it returns nil
 	time.Sleep(time.Minute)
 
@@ -25,6 +25,10 @@ func startMajorityPeer(t *testing.T) *cutOffPeer {
 	time.Sleep(time.Second)
 
 	return p
+}
+
+func (p *cutOffPeer) removeOtherMember() {
+	p.group.Connect(group.Backend{Known: func() []group.Member { return withFailedMember()[:1] }})
 }
 
 func TestNextShowWaitsForTheEndOfAnEncoderThatIsOutOfReach(t *testing.T) {
@@ -39,7 +43,7 @@ func TestNextShowWaitsForTheEndOfAnEncoderThatIsOutOfReach(t *testing.T) {
 		"it has no API, and the member was removed": {
 			func(p *cutOffPeer) {
 				p.publisher.Store(nil)
-				p.group.Connect(group.Backend{Known: func() []group.Member { return withFailedMember()[:1] }})
+				p.removeOtherMember()
 			},
 			nil,
 		},
@@ -52,13 +56,32 @@ func TestNextShowWaitsForTheEndOfAnEncoderThatIsOutOfReach(t *testing.T) {
 		},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			p := startMajorityPeer(t)
+			p := startMajorityPeer(t, routing.Config{})
 			c.origin(p)
 
 			_, err := p.open(t, true)
 			requireErr(t, name, err, c.want)
 		})
 	}
+}
+
+// force-leave also removes a peer that is only cut off, and still has its encoder.
+func TestNextShowWaitsWhileAnOriginWithoutAnAPIPlaysTheLast(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lastUntil := time.Now().Add(time.Hour)
+		hasMedia := func(context.Context, lb.Origin, lb.Stream) bool { return time.Now().Before(lastUntil) }
+
+		p := startMajorityPeer(t, routing.Config{HasMediaAt: hasMedia})
+		p.publisher.Store(nil)
+		p.removeOtherMember()
+
+		_, err := p.open(t, true)
+		requireErr(t, "during the last show", err, proxy.ErrUnknownShow)
+
+		lastUntil = time.Now()
+		_, err = p.open(t, true)
+		requireErr(t, "after it", err, nil)
+	})
 }
 
 func TestOnlyTheLastEncoderReturnsToAnOriginWithoutAnAPI(t *testing.T) {
@@ -135,7 +158,7 @@ func TestPeerThatMayWorkAloneNeedsAnAnswerFromEachMember(t *testing.T) {
 
 func TestEndShowSucceedsOnlyWhenPeersThatAreCutOffHaveSeenTheEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := startMajorityPeer(t)
+		p := startMajorityPeer(t, routing.Config{})
 
 		_, _, err := p.router.EndShow(t.Context(), stream)
 		requireErr(t, "while the origin has the encoder", err, lb.ErrUndecided)
@@ -181,9 +204,9 @@ func TestEncoderThatHasLostItsOriginGivesNoPassageThroughAFence(t *testing.T) {
 // force-leave also removes a peer that is only cut off, and still has guests.
 func TestNextShowWaitsForTheFenceOfARemovedMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := startMajorityPeer(t)
+		p := startMajorityPeer(t, routing.Config{})
 		p.publisher.Store(new(""))
-		p.group.Connect(group.Backend{Known: func() []group.Member { return withFailedMember()[:1] }})
+		p.removeOtherMember()
 		time.Sleep(time.Second)
 
 		for i, want := range []time.Duration{3 * time.Second, 0} {
