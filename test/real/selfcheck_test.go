@@ -36,12 +36,12 @@ func TestOutageExcusesOnlyWhatItCostsAtTheOriginAlone(t *testing.T) {
 	s := far(viewersLine, line{}, 1, rtmp, rtmp, event{action: outage, leg: viewersLine, length: time.Second})
 	p := &performance{show: &s, control: &encoder{}}
 
-	limits := p.afterOutage(experience{cuts: 0}, experience{pause: 2})
+	limits := p.afterOutage(experience{cuts: 0}, experience{pause: 2}, "")
 	if _, limitsCuts := limits[cuts]; !limitsCuts || limits[lost] != 0 {
 		t.Errorf("after a pause at the origin alone: %v; want no loss and no cut", limits)
 	}
 
-	limits = p.afterOutage(experience{cuts: 0}, experience{lost: 1})
+	limits = p.afterOutage(experience{cuts: 0}, experience{lost: 1}, "")
 	if _, limitsCuts := limits[cuts]; !limitsCuts || limits[lost] != 4 {
 		t.Errorf("after a loss at the origin alone: %v; want twice the outage and a GOP, and no cut", limits)
 	}

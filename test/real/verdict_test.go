@@ -75,6 +75,9 @@ func judgeOf(t *testing.T, clip *clips.Clip) *judge.Judge {
 // misreadPicture is what SRS logs when it cuts a viewer of HTTP-TS; see the conditions in docs/reference/promises.md.
 const misreadPicture = "ts: on video : demux NALU : avc demux annexb"
 
+// publishTimeout is what SRS logs when it gives up a silent encoder.
+const publishTimeout = "rtmp: publish timeout"
+
 // faults judges all viewers. A track that the origin alone does not serve is not missed.
 func (p *performance) faults() (all []fault) {
 	log := p.originLog()
@@ -102,7 +105,7 @@ func (p *performance) faults() (all []fault) {
 			if by == ts && alone[cuts] > 0 { // promises.md excludes these cuts, which the origin alone has too
 				got[cuts] = max(got[cuts]-float64(strings.Count(log, misreadPicture)), 0)
 			}
-			for m, limit := range p.afterOutage(p.limits(v), alone) {
+			for m, limit := range p.afterOutage(p.limits(v), alone, log) {
 				if got[m] <= limit {
 					continue
 				}
@@ -160,13 +163,13 @@ func (p *performance) rejoinsWithoutPicture(v *viewer) bool {
 }
 
 // afterOutage adds what an outage has also cost the viewer of the origin alone. If that one has lost
-// nothing, no viewer may.
-func (p *performance) afterOutage(limits, alone experience) experience {
+// nothing, no viewer may, unless an origin's own timer has cut the encoder. Each SRS runs that at other moments.
+func (p *performance) afterOutage(limits, alone experience, originLog string) experience {
 	if !p.has(outage) {
 		return limits
 	}
 
-	wasCut := alone[cuts] > 0 || len(p.control.cuts) > 0
+	wasCut := alone[cuts] > 0 || len(p.control.cuts) > 0 || strings.Contains(originLog, publishTimeout)
 	if wasCut || alone[lost] > 0 {
 		limits[lost] += (2*p.downtime(p.legs()...) + p.gop()).Seconds()
 		limits[lostCues] = limits[lost]

@@ -1,6 +1,8 @@
 package quality
 
 import (
+	"slices"
+
 	"srsx/proxy/media/describe"
 	"srsx/proxy/meter"
 	"srsx/proxy/session/outcome"
@@ -66,6 +68,13 @@ func (m *Monitor) Inherit(r Readings) {
 	}
 	h.viewers = r.Viewers
 	m.config.Outcomes.Inherit(r.Failures)
+}
+
+// inherit tells a new source that its stream has sound. If it is silent now, it is then not taken for one with rare pictures.
+func (s *source) inherit(media describe.Media) {
+	if slices.ContainsFunc(media.Tracks, func(t describe.Track) bool { return t.Kind == describe.Audio }) {
+		s.frames[meter.Audio] = paceFrames
+	}
 }
 
 // collect reads the sources, and returns what sends all readings without the lock.

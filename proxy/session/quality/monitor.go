@@ -338,6 +338,7 @@ func (m *Monitor) readSource(s *stream, at moment) {
 	for _, r := range m.readings(s.entry, at) {
 		if s.source == nil {
 			s.source = &source{entry: s.entry, isPull: !s.isPublished()}
+			s.source.inherit(m.handover.media[s.entry.ID])
 		}
 		if s.isPublished() {
 			origin := s.entry.Origin()

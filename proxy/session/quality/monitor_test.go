@@ -275,6 +275,29 @@ func TestSuccessorJudgesTheStreamsOfItsPredecessor(t *testing.T) {
 	})
 }
 
+func TestSuccessorSeesASilenceThatBeganBeforeIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		old := newFleet(t, "a").peers[0]
+		next := newFleet(t, "a").peers[0]
+		enc := old.publish("cam", "rtmp")
+		pass(5 * time.Second)
+
+		enc.mu.Lock()
+		enc.media.Tracks = append(enc.media.Tracks, describe.Track{Kind: describe.Audio})
+		enc.frozen = true
+		enc.mu.Unlock()
+		pass(time.Second)
+
+		if err := next.table.Add(&sessions.Entry{ID: enc.entry.ID, Request: enc.entry.Request, Started: enc.entry.Started}); err != nil {
+			t.Fatal(err)
+		}
+		old.Forward(func(r Readings) { next.Inherit(overWire(t, r)) })
+		pass(7 * time.Second)
+
+		requireVerdict(t, next.inspect("cam"), EncoderStalls, "encoder")
+	})
+}
+
 func TestMetricsCountEachStreamOnceAndNameOnlyChosenOnes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, "a", "b")
