@@ -45,7 +45,7 @@ func explain(r Reason) (text, do string) {
 		return "no origin is chosen in time", "check the disk and the network of the leader, or Redis; run srsx doctor"
 	case UnknownShow:
 		return "a private show cannot be told from the last one",
-			`look for a missing peer in srsx members, and give the peers each origin's API; "client refused" in the log has the cause`
+			`"client refused" in that peer's log has the cause: a peer that is cut off, the last encoder, or an origin without an API`
 	case Limit:
 		return "a limit is reached", "raise it in the section limits, or add a peer or an edge"
 	case NoDecision:

@@ -2,6 +2,7 @@ package routing
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"srsx/lb"
@@ -55,8 +56,8 @@ func (r *Router) AdmitAtEdge(ctx context.Context, id uint64, req proxy.Request) 
 
 	p, err := r.gate.decide(ctx, id, r.config.describeClient(identify.Resolve(req, r.Balancer())))
 
-	hasPassedRules := p.grant.By != ""
-	if err != nil && hasPassedRules {
+	hasReachedHooks := p.grant.By != "" && !errors.Is(err, proxy.ErrUnknownShow)
+	if err != nil && hasReachedHooks {
 		err = withRemedy(&req, fmt.Errorf("%w: the hooks have not agreed", proxy.RefusalOf(err)))
 	}
 	if err != nil {

@@ -139,6 +139,9 @@ func TestCutOffPeerServesOnlyTheShowThatItKnows(t *testing.T) {
 				}
 			}
 
+			_, _, err := p.router.AdmitAtEdge(t.Context(), 1, proxy.Request{Stream: stream, Protocol: lb.RTMP, Kind: "rtmp", Query: "key=k"})
+			requireErr(t, name+": a guest at an edge", err, proxy.ErrUnknownShow)
+
 			p.hasLostLog.Store(false)
 			time.Sleep(time.Minute) // no other peer can tell that the log is current
 			if _, err := p.open(t, false); err != nil {
