@@ -13,7 +13,7 @@ import (
 )
 
 // Each case has its own cluster, because a leader that wakes up doubles the timeouts of the next election.
-func TestNewStreamsArePlacedSoonAfterTheLeaderFallsSilent(t *testing.T) {
+func TestNewStreamsOutlastASilentLeaderInTime(t *testing.T) {
 	t.Parallel()
 
 	t.Run("stopped", func(t *testing.T) { placeAfterSilence(t, "stopped", stopLeader) })
@@ -58,9 +58,7 @@ func placeAfterSilence(t *testing.T, name string, silence func(t *testing.T, h *
 		}
 	}
 
-	if took := time.Since(began); took > 4*time.Second {
-		t.Errorf("%s: new streams took %v; want a moment", name, took)
-	}
+	requireTime(t, "a new stream at each other peer", time.Since(began), 4*time.Second)
 	requireNoLoss(t, viewers, 50)
 
 	end()
