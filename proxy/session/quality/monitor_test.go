@@ -249,19 +249,29 @@ func TestAdviceLeavesTheVerdictAlone(t *testing.T) {
 	})
 }
 
+// hotRestart returns the successor of a peer, which goes on measuring its sessions.
+func hotRestart(t *testing.T, old *peer, entries ...*sessions.Entry) *peer {
+	t.Helper()
+
+	next := newFleet(t, "a").peers[0]
+	for _, e := range entries {
+		if err := next.table.Add(&sessions.Entry{ID: e.ID, Request: e.Request, Started: e.Started}); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	old.Forward(func(r Readings) { next.Inherit(overWire(t, r)) })
+
+	return next
+}
+
 func TestSuccessorJudgesTheStreamsOfItsPredecessor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		old := newFleet(t, "a").peers[0]
-		next := newFleet(t, "a").peers[0]
 		enc := old.publish("cam", "rtmp")
 		pass(5 * time.Second)
 		slow := old.watch("cam", "flv", 0.5)
-		for _, e := range []*sessions.Entry{enc.entry, slow.entry} {
-			if err := next.table.Add(&sessions.Entry{ID: e.ID, Request: e.Request, Started: e.Started}); err != nil {
-				t.Fatal(err)
-			}
-		}
-		old.Forward(func(r Readings) { next.Inherit(overWire(t, r)) })
+		next := hotRestart(t, old, enc.entry, slow.entry)
 		pass(10 * time.Second)
 		r := next.inspect("cam")
 		requireVerdict(t, r, ViewersSlow, "The only viewer")
@@ -278,7 +288,6 @@ func TestSuccessorJudgesTheStreamsOfItsPredecessor(t *testing.T) {
 func TestSuccessorSeesASilenceThatBeganBeforeIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		old := newFleet(t, "a").peers[0]
-		next := newFleet(t, "a").peers[0]
 		enc := old.publish("cam", "rtmp")
 		pass(5 * time.Second)
 
@@ -288,10 +297,7 @@ func TestSuccessorSeesASilenceThatBeganBeforeIt(t *testing.T) {
 		enc.mu.Unlock()
 		pass(time.Second)
 
-		if err := next.table.Add(&sessions.Entry{ID: enc.entry.ID, Request: enc.entry.Request, Started: enc.entry.Started}); err != nil {
-			t.Fatal(err)
-		}
-		old.Forward(func(r Readings) { next.Inherit(overWire(t, r)) })
+		next := hotRestart(t, old, enc.entry)
 		pass(7 * time.Second)
 
 		requireVerdict(t, next.inspect("cam"), EncoderStalls, "encoder")
