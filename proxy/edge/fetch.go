@@ -21,8 +21,8 @@ import (
 	"srsx/proxy/session/follow"
 )
 
-// errSilent does not count as losing the stream.
-var errSilent = fmt.Errorf("upstream sends nothing: %w", os.ErrDeadlineExceeded)
+// ErrSilent ends a fetch without losing the stream, because the encoder may only pause.
+var ErrSilent = fmt.Errorf("upstream sends nothing: %w", os.ErrDeadlineExceeded)
 
 // errNoMedia is the end of a feed that upstream has accepted.
 var errNoMedia = fmt.Errorf("%w before any media", follow.ErrClosedEarly)
@@ -186,7 +186,7 @@ func (f *fetch) End(err error) {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if !f.lostAt.IsZero() && !errors.Is(err, errSilent) {
+	if !f.lostAt.IsZero() && !errors.Is(err, ErrSilent) {
 		err = lostError{err, f.lostAt}
 	}
 	f.end(err)

@@ -231,7 +231,7 @@ func (l *leg) reportSilence() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.silenceLimit = min(2*l.silenceLimit, maxSilence)
-	l.upstream.Stalled(errSilent)
+	l.upstream.Stalled(ErrSilent)
 	if !l.closed {
 		l.silent.Reset(l.silenceLimit) // its replacement may be silent too
 	}

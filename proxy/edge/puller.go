@@ -37,7 +37,7 @@ func (p *pull[S]) Decide(_ context.Context, result error) []recovery.Action {
 	p.last.Now = time.Now()
 	p.last.HadMedia = p.hasMedia.Load()
 	p.last.Err = result
-	p.last.WentSilent = errors.Is(result, errSilent)
+	p.last.WentSilent = errors.Is(result, ErrSilent)
 	p.last.LostAt = lost.since
 
 	return p.plan.Next(&p.last)

@@ -214,7 +214,7 @@ func (d *viaSession) Recover(ctx context.Context, from lb.Origin, cause error) e
 		}
 	}
 
-	if !errors.Is(cause, errSilent) {
+	if !errors.Is(cause, ErrSilent) {
 		return cause
 	}
 

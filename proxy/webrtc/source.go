@@ -31,10 +31,7 @@ import (
 
 const maxPacket = 1500 // Ethernet MTU
 
-var (
-	errUpstreamSilent = errors.New("upstream is silent")
-	errUpstreamEnded  = errors.New("upstream ended the session")
-)
+var errUpstreamEnded = errors.New("upstream ended the session")
 
 // source is a stream that an edge plays from upstream by WHEP.
 type source struct {
@@ -134,7 +131,7 @@ func (s *source) play(ctx context.Context, pc *pion.PeerConnection, answer []byt
 	pc.OnConnectionStateChange(func(state pion.PeerConnectionState) {
 		switch state {
 		case pion.PeerConnectionStateDisconnected, pion.PeerConnectionStateFailed:
-			end(errUpstreamSilent)
+			end(edge.ErrSilent)
 		case pion.PeerConnectionStateClosed:
 			end(errUpstreamEnded)
 		default:
@@ -149,8 +146,12 @@ func (s *source) play(ctx context.Context, pc *pion.PeerConnection, answer []byt
 	for {
 		select {
 		case <-ticker.C:
-			if pc.ConnectionState() == pion.PeerConnectionStateConnected && s.tracks.tick() {
-				return errTracksChanged
+			if pc.ConnectionState() != pion.PeerConnectionStateConnected {
+				continue
+			}
+
+			if err := s.tracks.tick(); err != nil {
+				return err
 			}
 		case <-firstTrack:
 			onMedia()

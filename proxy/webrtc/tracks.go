@@ -4,14 +4,16 @@ import (
 	"errors"
 	"sync/atomic"
 
+	"srsx/proxy/edge"
 	"srsx/proxy/webrtc/fanout"
 )
 
 const (
-	pauseTicks   = 4 // without media, after which the publisher may be a new one
-	settleTicks  = 2 // for all of its tracks to arrive
-	maxDoublings = 3 // of pauseTicks, for a publisher that only sends rarely
-	startTicks   = 3 // for the first media of a connected session, if the stream had some before
+	pauseTicks   = 4  // without media, after which the publisher may be a new one
+	settleTicks  = 2  // for all of its tracks to arrive
+	maxDoublings = 3  // of pauseTicks, for a publisher that only sends rarely
+	startTicks   = 3  // for the first media of a connected session, if the stream had some before
+	maxEmpty     = 20 // sessions in a row that are left for that reason; together they outlast an encoder's pause of 30 s
 	bothKinds    = 1<<fanout.Audio | 1<<fanout.Video
 )
 
@@ -30,6 +32,7 @@ type trackWatch struct {
 	resumed   int    // ticks with media since a pause
 	kinds     uint32 // since that pause
 	doublings int
+	empty     int // sessions since the last media
 }
 
 func (w *trackWatch) note(k fanout.Kind) {
@@ -47,32 +50,50 @@ func (w *trackWatch) begin() {
 	w.kinds = 0
 }
 
-// tick reports whether media has resumed after a pause without both audio and video, or if a stream
-// has not come back in this session. Viewers wait for a first publisher in one session, so on_play is asked once.
-func (w *trackWatch) tick() bool {
+// tick returns the reason for a new offer, or nil. That is errTracksChanged if media has resumed after a pause without both
+// audio and video, and [edge.ErrSilent] if a stream has not come back in this session.
+// Viewers wait for a first publisher in one session, so on_play is asked once.
+func (w *trackWatch) tick() error {
 	arrived := w.arrived.Swap(0)
 	if arrived == 0 {
-		w.silent++
-		return w.hadMedia && !w.started && w.silent >= startTicks
+		return w.tickInSilence()
 	}
 
 	w.hadMedia = true
+	w.empty = 0
 	if !w.started || w.silent < pauseTicks<<w.doublings {
 		w.started = true
 		w.silent = 0
-		return false
+		return nil
 	}
+
 	w.kinds |= arrived
 	if w.kinds == bothKinds {
 		w.silent = 0
 		w.resumed = 0
 		w.kinds = 0
-		return false
+		return nil
 	}
+
 	w.resumed++
 	if w.resumed <= settleTicks {
-		return false
+		return nil
 	}
+
 	w.doublings = min(w.doublings+1, maxDoublings)
-	return true
+
+	return errTracksChanged
+}
+
+func (w *trackWatch) tickInSilence() error {
+	w.silent++
+
+	isOverdue := w.hadMedia && !w.started && w.silent >= startTicks
+	if !isOverdue || w.empty == maxEmpty {
+		return nil
+	}
+
+	w.empty++
+
+	return edge.ErrSilent
 }

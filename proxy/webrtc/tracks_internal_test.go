@@ -1,9 +1,11 @@
 package webrtc
 
 import (
+	"errors"
 	"strings"
 	"testing"
 
+	"srsx/proxy/edge"
 	"srsx/proxy/webrtc/fanout"
 )
 
@@ -17,7 +19,7 @@ func TestPullOffersAgainWhenTracksMayHaveChanged(t *testing.T) {
 					w.note(kind)
 				}
 			}
-			offers := w.tick()
+			offers := w.tick() != nil
 			if offers != strings.ContainsRune("AV", c) {
 				t.Errorf("%s: tick %d = %t", ticks, i, offers)
 			}
@@ -30,14 +32,19 @@ func TestPullOffersAgainWhenTracksMayHaveChanged(t *testing.T) {
 
 func TestPullLeavesASessionThatStaysSilentAfterAFailover(t *testing.T) {
 	var w trackWatch
-	w.note(fanout.Video)
-	w.tick()
 
-	for session := range 2 {
-		w.begin()
-		for tick := 1; tick <= startTicks; tick++ {
-			if offers := w.tick(); offers != (tick == startTicks) {
-				t.Errorf("session %d, tick %d: a new offer: %t", session, tick, offers)
+	for range 2 { // media starts the count again
+		w.note(fanout.Video)
+		_ = w.tick()
+
+		for session := range maxEmpty + 1 {
+			w.begin()
+
+			for tick := 1; tick <= startTicks; tick++ {
+				err := w.tick()
+				if errors.Is(err, edge.ErrSilent) != (tick == startTicks && session < maxEmpty) {
+					t.Errorf("session %d, tick %d: %v", session, tick, err)
+				}
 			}
 		}
 	}
