@@ -137,13 +137,25 @@ func (p promises) to(v *viewer, s *show) (sum limits) {
 	}
 
 	if v.protocol == hls {
-		sum.loss += s.unwatchedTime(killOrigin, hangOrigin, restartOrigin)
+		sum.loss += s.unwatchedTime(killOrigin, hangOrigin, restartOrigin) + s.unjoinedSound()
 	} else if s.unwatchedTime(killOrigin, hangOrigin, restartOrigin, drain, move) > 0 { // the media of the whole pause has waited at the old origin
 		sum.loss = max(sum.loss, 2*s.downtime(viewersLine, edgesLine)+gop)
 	}
 
 	sum.pause += 2 * s.downtime(s.legs()...) // TCP doubles the time between its attempts
 	return sum
+}
+
+// unjoinedSound is a condition of docs/reference/promises.md. An edge changes proxies when its line is down.
+func (s *show) unjoinedSound() time.Duration {
+	const audioDelay = 300 * time.Millisecond // nginx-rtmp's hls_max_audio_delay
+
+	mayChangeProxies := s.deployment != onePeer && s.downtime(edgesLine) > 0
+	if s.uses(realorigin.Nginx) && mayChangeProxies && s.unwatchedTime(drain, move) > 0 {
+		return audioDelay
+	}
+
+	return 0
 }
 
 // unwatchedTime is how long the viewers have been cut off when one of the actions happens. No proxy has the media of that time.
