@@ -4,6 +4,7 @@ package mutation
 func privateShows() map[string]mutation {
 	takeovers := []string{"srsx/proxy/session/routing", "-run", "^TestGuardedShowHasOneEncoder$"}
 	orphans := []string{"srsx/proxy/session/routing", "-run", "ACrashHasInterrupted|FoundJustAfterAShow"}
+	sides := []string{"srsx/proxy/session/routing", "-run", "SidesShareNoOrigin|StaysAwayFromAHost"}
 
 	return map[string]mutation{
 		"a private show ends with its owner": {
@@ -45,6 +46,19 @@ func privateShows() map[string]mutation {
 			"proxy/session/routing/ownshow.go", "own.Start() < latest.Start()", "own+latest == `-`",
 			[]string{"srsx/proxy/session/routing", "-run", "^TestConnectedEncoderEndsWithItsShow$"},
 			"after its acceptance",
+		},
+		"a private show has one performer at origins that two sides share": {
+			"proxy/session/routing/sides.go", "mayBeNear || ", "mayBeNear && ",
+			sides, "another: <nil>",
+		},
+		"a private show stays away from a host that was dark": {
+			"proxy/session/routing/sides.go", "h.state == dark || h.state == unheard", "h.state == unheard",
+			sides, "it was dark: a guest at y",
+		},
+		"a private show is checked again after a wait for its origin": {
+			"proxy/session/routing/router.go", ", r.checkFence(&s.Entry)", "",
+			[]string{"srsx/proxy/session/routing", "-run", "^TestGuestThatHasWaitedMeetsTheFenceAgain$"},
+			"the guest: <nil>",
 		},
 		"a private show does not wait in the sockets of a frozen peer": {
 			"proxy/session/routing/thaw.go", "s.ctx.Err() != nil", "s == nil",

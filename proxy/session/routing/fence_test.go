@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"net"
 	"net/netip"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -18,11 +20,13 @@ import (
 	"srsx/proxy/session/access"
 	"srsx/proxy/session/routing"
 	"srsx/proxy/session/show"
-	"srsx/test/kit/routertest"
 )
 
 func withFailedMember() []group.Member {
-	return []group.Member{{ID: "p", Name: "p", State: group.Alive}, {ID: "q", Name: "q", State: group.Failed}}
+	return []group.Member{
+		{ID: "p", Name: "p", State: group.Alive, Addr: netip.MustParseAddr(ownHost)},
+		{ID: "q", Name: "q", State: group.Failed, Addr: netip.MustParseAddr(otherHost)},
+	}
 }
 
 // cutOffPeer has the viewers of a guarded show, whose encoder is at another member.
@@ -30,6 +34,7 @@ type cutOffPeer struct {
 	lb.Balancer
 
 	hasSilentAPI atomic.Bool
+	placeTime    atomic.Int64 // a time.Duration
 
 	hasLostLog atomic.Bool
 	publisher  atomic.Pointer[string] // at the origin; nil: its API fails
@@ -46,6 +51,20 @@ func (p *cutOffPeer) Decisive() error {
 	}
 
 	return nil
+}
+
+func (p *cutOffPeer) Acquire(ctx context.Context, w lb.Want) (lb.Lease, error) {
+	time.Sleep(time.Duration(p.placeTime.Load()))
+
+	return p.Balancer.Acquire(ctx, w)
+}
+
+// Origins adds one on the other member's host, which is dark.
+func (p *cutOffPeer) Origins() []lb.OriginStatus {
+	lost := originAt("y", otherHost)
+	lost.State = lb.Down
+
+	return append(p.Balancer.Origins(), lb.OriginStatus{Origin: lost})
 }
 
 func (p *cutOffPeer) list(ctx context.Context, _ lb.Origin) (map[lb.Stream]string, error) {
@@ -85,7 +104,7 @@ func newPeerOn(t *testing.T, store lb.Store, config routing.Config) *cutOffPeer 
 	t.Cleanup(func() { _ = p.Close() })
 	p.publisher.Store(new("first"))
 
-	_ = p.Register(t.Context(), lb.Registration{Origin: routertest.StaticOrigin("x", "127.0.0.1:1", "")})
+	_ = p.Register(t.Context(), lb.Registration{Origin: originAt("x", ownHost)})
 	lease, err := p.Acquire(t.Context(), lb.Want{Stream: stream, Protocol: lb.RTMP, Publish: true})
 	if err != nil {
 		t.Fatal(err)
@@ -97,6 +116,7 @@ func newPeerOn(t *testing.T, store lb.Store, config routing.Config) *cutOffPeer 
 	config.Shows = show.NewRegister(store, config.Group, allGuarded{}, slog.New(slog.DiscardHandler))
 	config.Shows.Begin(t.Context(), stream, "")
 	config.PublishersAt = p.list
+	config.Dial = func(context.Context, string, string) (net.Conn, error) { return nil, syscall.EHOSTUNREACH }
 
 	p.shows = config.Shows
 	p.group = config.Group
@@ -195,6 +215,24 @@ func TestGraceGivesNoPassageThroughAFence(t *testing.T) {
 		if len(p.router.Graces()) == 0 || guest.Context().Err() == nil {
 			t.Errorf("the graces are %v, and the guest has ended with %v", p.router.Graces(), context.Cause(guest.Context()))
 		}
+	})
+}
+
+// The next show may begin on the other side while a guest waits for an origin.
+func TestGuestThatHasWaitedMeetsTheFenceAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := startCutOffPeer(t, routing.Config{})
+		_, err := p.open(t, false)
+		requireErr(t, "a guest before the partition", err, nil)
+
+		p.hasLostLog.Store(true)
+		time.Sleep(time.Minute)
+
+		p.placeTime.Store(int64(4 * time.Second))
+		time.AfterFunc(time.Second, func() { p.publisher.Store(new("second")) })
+
+		_, err = p.open(t, false)
+		requireErr(t, "the guest", err, proxy.ErrUnknownShow)
 	})
 }
 

@@ -52,7 +52,12 @@ func (r *Router) awaitShowStart(ctx context.Context, s *session) (mayBegin bool,
 		return true, err
 	}
 
-	return true, r.awaitUnseenEncoder(ctx, s.Request.Stream, s.isLastEncoder())
+	err = r.awaitUnseenEncoder(ctx, s.Request.Stream, s.isLastEncoder())
+	if err != nil {
+		return true, err
+	}
+
+	return true, r.checkOtherSide(ctx, s)
 }
 
 // confirmShowStart repeats the checks of a new encoder before it reaches its origin, because it may have waited for seconds.
@@ -60,6 +65,10 @@ func (r *Router) awaitShowStart(ctx context.Context, s *session) (mayBegin bool,
 func (r *Router) confirmShowStart(ctx context.Context, s *session) error {
 	if s.foundNoShow {
 		if err := r.checkUnseenEncoder(ctx, s.Request.Stream, s.isLastEncoder()); err != nil {
+			return err
+		}
+
+		if err := r.checkOtherSide(ctx, s); err != nil {
 			return err
 		}
 	}

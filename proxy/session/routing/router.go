@@ -3,6 +3,7 @@
 package routing
 
 import (
+	"cmp"
 	"context"
 	"sync/atomic"
 	"time"
@@ -34,8 +35,9 @@ type Router struct {
 	renewals      singleflight.Group // by session and show
 	showQuestions singleflight.Group // see hasAskedAll
 
-	aloneSince atomic.Pointer[time.Time] // see rejoinJob; usually nil
-	missedAt   atomic.Int64              // when a member was last missing, in Unix milliseconds
+	aloneSince atomic.Pointer[time.Time]   // see rejoinJob; usually nil
+	hosts      atomic.Pointer[memberHosts] // see sidesJob; nil without it
+	missedAt   atomic.Int64                // when a member was last missing, in Unix milliseconds
 }
 
 // New returns a router that places streams with balancer.
@@ -81,7 +83,7 @@ func (r *Router) Run(ctx context.Context) error {
 		all = append(all, r.fenceJob(), r.config.Shows.LogJob())
 	}
 	if r.config.ServesAlone {
-		all = append(all, r.rejoinJob())
+		all = append(all, r.rejoinJob(), r.sidesJob())
 	}
 
 	jobs.Run(ctx, all...)
@@ -228,7 +230,7 @@ func (r *Router) open(ctx context.Context, s *session) error {
 		s.arriveAt(ctx, s.Origin())
 	}
 	if err == nil { // last, because the client may have waited for seconds
-		err = s.checkHandover()
+		err = cmp.Or(s.checkHandover(), r.checkFence(&s.Entry))
 	}
 	if err == nil {
 		s.Started = time.Now()
@@ -259,7 +261,7 @@ func (r *Router) place(ctx context.Context, s *session) error {
 		return err
 	}
 	done := tracing.Step(ctx, "place")
-	lease, err := r.acquire(ctx, s.Request)
+	lease, err := r.acquireOnOwnSide(ctx, s)
 	done(err)
 	s.SetLease(lease, err == nil)
 	if err != nil {
