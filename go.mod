@@ -6,14 +6,14 @@ require (
 	github.com/abema/go-mp4 v1.8.0
 	github.com/anishathalye/porcupine v1.3.1
 	github.com/aymanbagabas/go-udiff v0.4.2
-	github.com/bluenviron/gohlslib/v2 v2.4.3
-	github.com/bluenviron/gortmplib v1.0.1
-	github.com/bluenviron/gortsplib/v5 v5.6.4
-	github.com/bluenviron/mediacommon/v2 v2.9.3
-	github.com/chromedp/cdproto v0.162.8
-	github.com/chromedp/chromedp v0.25.0
+	github.com/bluenviron/gohlslib/v2 v2.4.10
+	github.com/bluenviron/gortmplib v1.0.7
+	github.com/bluenviron/gortsplib/v5 v5.8.0
+	github.com/bluenviron/mediacommon/v2 v2.11.0
+	github.com/chromedp/cdproto v0.162.10
+	github.com/chromedp/chromedp v0.25.2
 	github.com/cpuguy83/go-md2man/v2 v2.0.7
-	github.com/datarhei/gosrt v0.14.0
+	github.com/datarhei/gosrt v0.19.0
 	github.com/getkin/kin-openapi v0.154.0
 	github.com/gobwas/ws v1.6.1
 	github.com/goccy/go-yaml v1.19.2
@@ -28,7 +28,7 @@ require (
 	github.com/mattn/go-isatty v0.0.24
 	github.com/oschwald/maxminddb-golang/v2 v2.10.1
 	github.com/pion/dtls/v3 v3.1.16
-	github.com/pion/ice/v4 v4.4.13
+	github.com/pion/ice/v4 v4.4.14
 	github.com/pion/interceptor v0.1.54
 	github.com/pion/rtcp v1.2.21
 	github.com/pion/rtp v1.10.6

@@ -25,18 +25,25 @@ func someMedia() []message.Message {
 		at := time.Duration(i*40) * time.Millisecond
 		payload := make([]byte, 1+i*400)
 		payload[i*400] = byte(i)
+
+		frame := message.VideoFrameTypeInterFrame
+		if i == 0 {
+			frame = message.VideoFrameTypeKeyFrame
+		}
+
 		hevc := &message.VideoExCodedFrames{
-			ChunkStreamID: video, DTS: at, MessageStreamID: stream, FourCC: message.FourCCHEVC,
+			ChunkStreamID: video, DTS: at, MessageStreamID: stream, FourCC: message.FourCCHEVC, FrameType: frame,
 			PTSDelta: 80 * time.Millisecond, Payload: append([]byte{0, 0, 0, 1}, payload...),
 		}
 		opus := &message.AudioExCodedFrames{ChunkStreamID: audio, DTS: at, MessageStreamID: stream, FourCC: message.FourCCOpus, Payload: payload}
 		list = append(list, &message.VideoExMultitrack{TrackID: 1, Wrapped: hevc}, opus,
 			&message.VideoExMultitrack{TrackID: 2, Wrapped: &message.VideoExFramesX{
-				ChunkStreamID: video, DTS: at, MessageStreamID: stream, FourCC: message.FourCCAV1, Payload: append([]byte{1}, payload...),
+				ChunkStreamID: video, DTS: at, MessageStreamID: stream, FourCC: message.FourCCAV1, FrameType: frame,
+				Payload: append([]byte{1}, payload...),
 			}},
 			&message.Video{
-				ChunkStreamID: video, DTS: at, MessageStreamID: stream, Codec: message.CodecH264, IsKeyFrame: i == 0,
-				Type: message.VideoTypeAU, AU: append([]byte{0, 0, 0, 1}, payload...),
+				ChunkStreamID: video, DTS: at, MessageStreamID: stream, Codec: message.CodecH264, FrameType: frame,
+				PacketType: message.VideoPacketTypeAU, AU: append([]byte{0, 0, 0, 1}, payload...),
 			},
 			&message.DataAMF0{ChunkStreamID: 4, MessageStreamID: stream, Payload: amf0.Data{"onTextData", float64(i)}},
 		)
@@ -56,11 +63,20 @@ func readMedia(t *testing.T, read func() (message.Message, error), sent []messag
 			t.Errorf("message %d of %d: %v", i, len(sent), err)
 			return
 		}
-		if !reflect.DeepEqual(got, want) {
+		if !reflect.DeepEqual(contentOf(got), contentOf(want)) {
 			t.Errorf("message %d is %T %+v; want %T %+v", i, got, got, want, want)
 			return
 		}
 	}
+}
+
+// contentOf leaves out the deprecated fields, which gortmplib sets only when it reads.
+func contentOf(m message.Message) any {
+	if v, isVideo := m.(*message.Video); isVideo {
+		return []any{v.ChunkStreamID, v.DTS, v.MessageStreamID, v.Codec, v.FrameType, v.PacketType, v.PTSDelta, v.AU}
+	}
+
+	return m
 }
 
 func notMedia(m message.Message) bool {

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	gosrt "github.com/datarhei/gosrt"
+	"github.com/datarhei/gosrt/packet"
 
 	"srsx/proxy/edge"
 	"srsx/proxy/inet"
@@ -52,7 +53,7 @@ func (o *localOrigin) serve(ctx context.Context) {
 
 		f := o.server.origins.find(o.addr, inet.AddrPortOf(request.RemoteAddr()), request.PeerSocketId())
 		if f == nil {
-			request.Reject(gosrt.REJ_PEER) // another process on this host
+			request.Reject(packet.REJ_PEER) // another process on this host
 			continue
 		}
 		viewers.Go(func() { o.serveViewer(f, request) }) //nolint:contextcheck // it lasts as long as its session
@@ -76,7 +77,7 @@ func (o *localOrigin) serveViewer(f *flow, request gosrt.ConnRequest) {
 	ctx := f.session.Context()
 	watcher, err := o.server.config.Edge.Watch(ctx, f.session.Permit(), f.pull)
 	if err != nil {
-		request.Reject(gosrt.RejectionReason(reasonOf(err).Kind()))
+		request.Reject(packet.RejectionReason(reasonOf(err).Kind()))
 		return
 	}
 	defer watcher.Close()

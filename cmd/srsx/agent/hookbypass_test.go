@@ -154,11 +154,11 @@ func TestSRTDoesNotGetPastTheHooks(t *testing.T) {
 	t.Parallel()
 	p := startHookedPeer(t)
 	for id, want := range map[string]uint32{
-		"#!::r=live/cam,pass=yes,a=b=m=publish":          uint32(gosrt.REJX_BAD_REQUEST),
-		"#!::r=live/secret\x00,r=live/cam,pass=yes":      uint32(gosrt.REJX_BAD_REQUEST),
-		"#!::r=live/cam,pass=yes,a=b=r=live/secret":      uint32(gosrt.REJX_FORBIDDEN),
-		"#!::r=live/mine,shift,m=publish":                uint32(gosrt.REJX_FORBIDDEN),
-		"#!::h=paid.example,r=live/cam,pass=yes,vhost=x": uint32(gosrt.REJX_FORBIDDEN),
+		"#!::r=live/cam,pass=yes,a=b=m=publish":          uint32(packet.REJX_BAD_REQUEST),
+		"#!::r=live/secret\x00,r=live/cam,pass=yes":      uint32(packet.REJX_BAD_REQUEST),
+		"#!::r=live/cam,pass=yes,a=b=r=live/secret":      uint32(packet.REJX_FORBIDDEN),
+		"#!::r=live/mine,shift,m=publish":                uint32(packet.REJX_FORBIDDEN),
+		"#!::h=paid.example,r=live/cam,pass=yes,vhost=x": uint32(packet.REJX_FORBIDDEN),
 	} {
 		config := gosrt.DefaultConfig()
 		config.ConnectionTimeout = time.Minute // gosrt leaks a goroutine if this ends just as the answer comes

@@ -156,7 +156,7 @@ func TestKeyFramesCarryTheLatestParameterSets(t *testing.T) {
 		if packet.MarshalSize() > 1372 {
 			t.Errorf("a packet has %d bytes", packet.MarshalSize())
 		}
-		if units, err := decoder.Decode(packet); err == nil {
+		if units, _, err := decoder.Decode2(packet); err == nil {
 			got = append(got, string(bytes.Join(units, nil)))
 		}
 	}

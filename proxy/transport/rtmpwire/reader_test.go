@@ -150,8 +150,13 @@ func TestChunksAgreeWithAnotherImplementation(t *testing.T) {
 	ours := bytes.NewReader(encode(sent))
 	var theirs bytes.Buffer
 	counted := bytecounter.NewReadWriter(&theirs)
-	writer := rawmessage.NewWriter(counted, counted.Writer, false)
-	reader := rawmessage.NewReader(ours, bytecounter.NewReader(ours), nil)
+
+	writer := &rawmessage.Writer{BW: counted, BCW: counted.Writer}
+	writer.Initialize()
+
+	reader := &rawmessage.Reader{BR: ours, BCR: bytecounter.NewReader(ours)}
+	reader.Initialize()
+
 	for i, want := range sent {
 		m, err := reader.Read()
 		if err != nil {

@@ -51,8 +51,13 @@ type Conn struct {
 func NewConn(conn net.Conn) *Conn {
 	c := &Conn{Conn: conn, Stream: 1}
 	counted := bytecounter.NewReadWriter(conn)
-	c.writer = rawmessage.NewWriter(counted, counted.Writer, false)
-	c.reader = rawmessage.NewReader(counted, counted.Reader, c.acknowledge)
+
+	c.writer = &rawmessage.Writer{BW: counted, BCW: counted.Writer}
+	c.writer.Initialize()
+
+	c.reader = &rawmessage.Reader{BR: counted, BCR: counted.Reader, OnAckNeeded: c.acknowledge}
+	c.reader.Initialize()
+
 	return c
 }
 

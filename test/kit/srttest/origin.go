@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	gosrt "github.com/datarhei/gosrt"
+	"github.com/datarhei/gosrt/packet"
 )
 
 // OriginConfig describes an [Origin].
@@ -146,13 +147,13 @@ func (o *Origin) caller(request gosrt.ConnRequest) {
 	o.mu.Unlock()
 	if o.config.Reject != nil {
 		if kind := o.config.Reject(id); kind != 0 {
-			request.Reject(gosrt.RejectionReason(kind))
+			request.Reject(packet.RejectionReason(kind))
 			return
 		}
 	}
 	if o.config.Passphrase != "" {
 		if err := request.SetPassphrase(o.config.Passphrase); err != nil {
-			request.Reject(gosrt.REJ_BADSECRET)
+			request.Reject(packet.REJ_BADSECRET)
 			return
 		}
 	}
