@@ -4,7 +4,6 @@ package mutation
 func privateShows() map[string]mutation {
 	takeovers := []string{"srsx/proxy/session/routing", "-run", "^TestGuardedShowHasOneEncoder$"}
 	orphans := []string{"srsx/proxy/session/routing", "-run", "ACrashHasInterrupted|FoundJustAfterAShow"}
-	sides := []string{"srsx/proxy/session/routing", "-run", "SidesShareNoOrigin|StaysAwayFromAHost"}
 
 	return map[string]mutation{
 		"a private show ends with its owner": {
@@ -47,13 +46,15 @@ func privateShows() map[string]mutation {
 			[]string{"srsx/proxy/session/routing", "-run", "^TestConnectedEncoderEndsWithItsShow$"},
 			"after its acceptance",
 		},
-		"a private show has one performer at origins that two sides share": {
-			"proxy/session/routing/sides.go", "mayBeNear || ", "mayBeNear && ",
-			sides, "another: <nil>",
+		"a private show has one performer on both sides of a partition": {
+			"proxy/session/routing/unseen.go", "r.config.ServesAlone && s.feedsGuardedShow()", "false",
+			[]string{"srsx/proxy/session/routing", "-run", "^TestOnlyOnePerformerCanBeginOnEitherSide$"},
+			"without a stream key: <nil>",
 		},
-		"a private show stays away from a host that was dark": {
-			"proxy/session/routing/sides.go", "h.state == dark || h.state == unheard", "h.state == unheard",
-			sides, "it was dark: a guest at y",
+		"a private show outlasts a day": {
+			"proxy/session/show/rows.go", "> memory/2", "> memory*2",
+			[]string{"srsx/proxy/session/show", "-run", "^TestShowOnAirOutlastsThatDay$"},
+			"after 26 hours",
 		},
 		"a private show is checked again after a wait for its origin": {
 			"proxy/session/routing/router.go", ", r.checkFence(&s.Entry)", "",

@@ -82,8 +82,7 @@ func (g *Raft) known() []group.Member {
 
 	for _, server := range g.Servers() {
 		if g.NameOf(server.ID) == "" { // it was gone before this peer joined the gossip
-			addr, _ := netip.ParseAddrPort(server.Addr) // it may be a name
-			members = append(members, group.Member{ID: server.ID, Name: server.ID, State: group.Absent, Addr: addr.Addr()})
+			members = append(members, group.Member{ID: server.ID, Name: server.ID, State: group.Absent})
 		}
 	}
 

@@ -128,7 +128,7 @@ func (k *fenceKeeper) look(ctx context.Context, next *showFence) (isInContact bo
 		listing.Go(func() { next.feeds = k.witness.look(ctx, r.Balancer().Origins(), r.config.PublishersAt, k.dueAt) })
 	}
 
-	reached := len(r.askForShows(ctx, next))
+	reached := r.askForShows(ctx, next)
 	members := len(r.config.Group.Names())
 	isElecting := !r.config.ServesAlone && 2*reached > members && time.Since(k.decidedAt) < noticeTime
 	hasMissedNothing := hasLog || r.gate.fence.Load() == nil || members == 1
@@ -140,13 +140,12 @@ func (r *Router) isLogWorking() bool {
 	return r.Decisive() == nil && (r.config.IsLogSilent == nil || !r.config.IsLogSilent())
 }
 
-// askForShows returns the names of the peers that have answered, with this one.
-func (r *Router) askForShows(ctx context.Context, into *showFence) (reached []string) {
+// askForShows returns the number of peers that have answered, with this one.
+func (r *Router) askForShows(ctx context.Context, into *showFence) (reached int) {
 	replies, gaps := callShowsOnAir.Collect(ctx, r.config.Group.All(), group.Nothing{})
 
 	into.shows = make(map[show.ID]bool)
 	for _, reply := range replies {
-		reached = append(reached, reply.Peer)
 		into.noteContact(reply.Answer.InContact)
 
 		for _, id := range slices.Concat(reply.Answer.Fed, reply.Answer.Unlogged) {
@@ -161,7 +160,7 @@ func (r *Router) askForShows(ctx context.Context, into *showFence) (reached []st
 		into.noteContact(staleLogTime)
 	}
 
-	return append(reached, gaps.TooOld...)
+	return len(replies) + len(gaps.TooOld)
 }
 
 // noteContact takes a peer's time in contact. It has no effect on a fence that is up.

@@ -4,10 +4,8 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"net"
 	"net/netip"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -20,13 +18,12 @@ import (
 	"srsx/proxy/session/access"
 	"srsx/proxy/session/routing"
 	"srsx/proxy/session/show"
+	"srsx/proxy/session/streamkey"
+	"srsx/test/kit/routertest"
 )
 
 func withFailedMember() []group.Member {
-	return []group.Member{
-		{ID: "p", Name: "p", State: group.Alive, Addr: netip.MustParseAddr(ownHost)},
-		{ID: "q", Name: "q", State: group.Failed, Addr: netip.MustParseAddr(otherHost)},
-	}
+	return []group.Member{{ID: "p", Name: "p", State: group.Alive}, {ID: "q", Name: "q", State: group.Failed}}
 }
 
 // cutOffPeer has the viewers of a guarded show, whose encoder is at another member.
@@ -43,6 +40,8 @@ type cutOffPeer struct {
 	group      *group.Group
 	guard      *access.Guard
 	lease      lb.Lease // of the encoder
+	issuer     *streamkey.Issuer
+	encoderKey string // empty: the stream is not locked
 }
 
 func (p *cutOffPeer) Decisive() error {
@@ -57,14 +56,6 @@ func (p *cutOffPeer) Acquire(ctx context.Context, w lb.Want) (lb.Lease, error) {
 	time.Sleep(time.Duration(p.placeTime.Load()))
 
 	return p.Balancer.Acquire(ctx, w)
-}
-
-// Origins adds one on the other member's host, which is dark.
-func (p *cutOffPeer) Origins() []lb.OriginStatus {
-	lost := originAt("y", otherHost)
-	lost.State = lb.Down
-
-	return append(p.Balancer.Origins(), lb.OriginStatus{Origin: lost})
 }
 
 func (p *cutOffPeer) list(ctx context.Context, _ lb.Origin) (map[lb.Stream]string, error) {
@@ -100,11 +91,12 @@ func newCutOffPeer(t *testing.T, config routing.Config) *cutOffPeer {
 func newPeerOn(t *testing.T, store lb.Store, config routing.Config) *cutOffPeer {
 	t.Helper()
 
-	p := &cutOffPeer{Balancer: local.New(local.Config{Peer: "p", TTL: time.Hour, Probe: alwaysUp})}
+	balancer := local.New(local.Config{Peer: "p", TTL: time.Hour, Probe: alwaysUp})
+	p := &cutOffPeer{Balancer: balancer, issuer: streamkey.NewIssuer(balancer.Store())}
 	t.Cleanup(func() { _ = p.Close() })
 	p.publisher.Store(new("first"))
 
-	_ = p.Register(t.Context(), lb.Registration{Origin: originAt("x", ownHost)})
+	_ = p.Register(t.Context(), lb.Registration{Origin: routertest.StaticOrigin("x", "127.0.0.1:1", "")})
 	lease, err := p.Acquire(t.Context(), lb.Want{Stream: stream, Protocol: lb.RTMP, Publish: true})
 	if err != nil {
 		t.Fatal(err)
@@ -112,11 +104,10 @@ func newPeerOn(t *testing.T, store lb.Store, config routing.Config) *cutOffPeer 
 
 	config.Group = group.New("p", "p")
 	config.Group.Connect(group.Backend{Known: withFailedMember})
-	config.Access = access.New(access.Config{Play: []access.Rule{{Keys: []string{"k"}}}}, access.Peers{})
+	config.Access = access.New(access.Config{Play: []access.Rule{{Keys: []string{"k"}}}}, access.Peers{StreamKeys: p.issuer.Keys})
 	config.Shows = show.NewRegister(store, config.Group, allGuarded{}, slog.New(slog.DiscardHandler))
 	config.Shows.Begin(t.Context(), stream, "")
 	config.PublishersAt = p.list
-	config.Dial = func(context.Context, string, string) (net.Conn, error) { return nil, syscall.EHOSTUNREACH }
 
 	p.shows = config.Shows
 	p.group = config.Group
@@ -127,12 +118,27 @@ func newPeerOn(t *testing.T, store lb.Store, config routing.Config) *cutOffPeer 
 	return p
 }
 
+// newEncoderKey adds a stream key, which open then gives to encoders.
+func (p *cutOffPeer) newEncoderKey(t *testing.T) {
+	t.Helper()
+
+	_, secret, _, err := p.issuer.Create(t.Context(), streamkey.Key{Stream: stream, Publish: true})
+	requireErr(t, "a stream key", err, nil)
+
+	p.encoderKey = secret
+}
+
 func (p *cutOffPeer) open(t *testing.T, publish bool) (proxy.Session, error) {
 	t.Helper()
 
 	client := netip.MustParseAddrPort("127.0.0.1:1")
 
-	return p.router.Open(t.Context(), proxy.Request{Stream: stream, Protocol: lb.RTMP, Kind: "rtmp", Query: "key=k", Publish: publish, Client: client})
+	key := "k"
+	if publish && p.encoderKey != "" {
+		key = p.encoderKey
+	}
+
+	return p.router.Open(t.Context(), proxy.Request{Stream: stream, Protocol: lb.RTMP, Kind: "rtmp", Query: "key=" + key, Publish: publish, Client: client})
 }
 
 func TestCutOffPeerServesOnlyTheShowThatItKnows(t *testing.T) {
@@ -174,6 +180,7 @@ func TestCutOffPeerServesOnlyTheShowThatItKnows(t *testing.T) {
 func TestLeaderHasAFenceIfTheOtherMayWorkAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := startCutOffPeer(t, routing.Config{ServesAlone: true})
+		p.newEncoderKey(t)
 		if _, err := p.open(t, false); !errors.Is(err, lb.ErrUndecided) {
 			t.Errorf("a viewer of an unknown publisher gets %v", err)
 		}
@@ -200,6 +207,7 @@ func TestLeaderHasAFenceIfTheOtherMayWorkAlone(t *testing.T) {
 func TestGraceGivesNoPassageThroughAFence(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := startCutOffPeer(t, routing.Config{ServesAlone: true, PublisherGrace: time.Minute})
+		p.newEncoderKey(t)
 		p.publisher.Store(new(""))
 
 		encoder, _ := p.open(t, true)
@@ -240,6 +248,7 @@ func TestBreakHoldsBehindAFence(t *testing.T) {
 	for away, continues := range map[time.Duration]bool{30 * time.Second: true, 90 * time.Second: false} {
 		synctest.Test(t, func(t *testing.T) {
 			p := startCutOffPeer(t, routing.Config{ServesAlone: true})
+			p.newEncoderKey(t)
 			p.shows.SetBreak(time.Minute)
 			p.publisher.Store(new(""))
 

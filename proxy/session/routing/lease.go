@@ -33,7 +33,7 @@ func (s *session) changeLease(ctx context.Context, change leaseChange) error {
 func (s *session) reacquire(ctx context.Context) error { return s.acquireAvoiding(ctx) }
 
 func (s *session) acquireAvoiding(ctx context.Context, failed ...lb.OriginID) error {
-	lease, err := s.router.acquireOnOwnSide(ctx, s, failed...)
+	lease, err := s.connector.acquire(ctx, s.Request, failed...)
 	if err != nil {
 		return err
 	}

@@ -52,19 +52,19 @@ func (r *Router) awaitShowStart(ctx context.Context, s *session) (mayBegin bool,
 		return true, err
 	}
 
-	err = r.awaitUnseenEncoder(ctx, s.Request.Stream, s.isLastEncoder())
+	err = r.checkOtherSide(ctx, s)
 	if err != nil {
 		return true, err
 	}
 
-	return true, r.checkOtherSide(ctx, s)
+	return true, r.awaitUnseenEncoder(ctx, s.Request.Stream, s.hasNoRival())
 }
 
 // confirmShowStart repeats the checks of a new encoder before it reaches its origin, because it may have waited for seconds.
 // The stream may have had no origin before, or one that was down.
 func (r *Router) confirmShowStart(ctx context.Context, s *session) error {
 	if s.foundNoShow {
-		if err := r.checkUnseenEncoder(ctx, s.Request.Stream, s.isLastEncoder()); err != nil {
+		if err := r.checkUnseenEncoder(ctx, s.Request.Stream, s.hasNoRival()); err != nil {
 			return err
 		}
 
@@ -102,8 +102,12 @@ func (s *session) encoder() string {
 	return string(s.Credentials) + s.Grant().KeyID
 }
 
-func (s *session) isLastEncoder() bool {
-	return s.connector.config.Shows.WasFedBy(s.Request.Stream, s.encoder())
+// hasNoRival reports whether a publisher is the one whom a peer that is cut off may have too: the stream's last, or the
+// holder of its only key.
+func (s *session) hasNoRival() bool {
+	config := &s.connector.config
+
+	return config.Shows.WasFedBy(s.Request.Stream, s.encoder()) || config.Access.IsOnlyPublisher(s.Request.Stream, s.Grant())
 }
 
 // beginShow starts a show, unless the publisher returns from a break. It reports whether it did.

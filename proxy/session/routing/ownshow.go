@@ -219,7 +219,7 @@ func (r *Router) hasAskedAll(ctx context.Context) bool {
 		asking, cancel := context.WithTimeout(context.WithoutCancel(ctx), fenceTimeout)
 		defer cancel()
 
-		if len(r.askForShows(asking, &showFence{})) < len(r.config.Group.Names()) {
+		if r.askForShows(asking, &showFence{}) < len(r.config.Group.Names()) {
 			return nil, errFenced
 		}
 

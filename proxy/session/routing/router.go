@@ -35,9 +35,8 @@ type Router struct {
 	renewals      singleflight.Group // by session and show
 	showQuestions singleflight.Group // see hasAskedAll
 
-	aloneSince atomic.Pointer[time.Time]   // see rejoinJob; usually nil
-	hosts      atomic.Pointer[memberHosts] // see sidesJob; nil without it
-	missedAt   atomic.Int64                // when a member was last missing, in Unix milliseconds
+	aloneSince atomic.Pointer[time.Time] // see rejoinJob; usually nil
+	missedAt   atomic.Int64              // when a member was last missing, in Unix milliseconds
 }
 
 // New returns a router that places streams with balancer.
@@ -83,7 +82,7 @@ func (r *Router) Run(ctx context.Context) error {
 		all = append(all, r.fenceJob(), r.config.Shows.LogJob())
 	}
 	if r.config.ServesAlone {
-		all = append(all, r.rejoinJob(), r.sidesJob())
+		all = append(all, r.rejoinJob())
 	}
 
 	jobs.Run(ctx, all...)
@@ -261,7 +260,7 @@ func (r *Router) place(ctx context.Context, s *session) error {
 		return err
 	}
 	done := tracing.Step(ctx, "place")
-	lease, err := r.acquireOnOwnSide(ctx, s)
+	lease, err := r.acquire(ctx, s.Request)
 	done(err)
 	s.SetLease(lease, err == nil)
 	if err != nil {

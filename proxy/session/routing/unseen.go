@@ -16,17 +16,22 @@ import (
 //
 // If the origin's API is off or refuses this peer, only the last encoder itself may begin a show. It has left the other peer.
 // Two performers may share credentials, and a removed peer may be alive. So no show begins while the origin plays the stream.
+//
+// With Config.ServesAlone, the origin's answer is not enough. Each side of a partition could begin a show at another
+// origin, and a failover or the end of the partition would mix them. So only one performer may begin on any side.
 
 var (
 	errUnseenEncoder = fmt.Errorf("%w: the origin may still have the last encoder, at a peer that is cut off; stop that encoder", proxy.ErrUnknownShow)
 	errCannotAsk     = fmt.Errorf("%w: a missing peer may have an encoder of this stream, and this peer cannot ask the origin; "+
 		"give the peers the origin's API, or run srsx force-leave for a dead peer", proxy.ErrUnknownShow)
 	errStillPlays = fmt.Errorf("%w: the origin still plays this stream; stop its last encoder, or give the peers the origin's API", proxy.ErrUnknownShow)
+	errOtherSide  = fmt.Errorf("%w: while a peer is missing, serve-alone admits only a private stream's last encoder or its only key; "+
+		"start that peer, or remove it", proxy.ErrUnknownShow)
 )
 
 // awaitUnseenEncoder is checkUnseenEncoder, but waits until ctx ends.
-func (r *Router) awaitUnseenEncoder(ctx context.Context, stream lb.Stream, isLastEncoder bool) error {
-	err := r.checkUnseenEncoder(ctx, stream, isLastEncoder)
+func (r *Router) awaitUnseenEncoder(ctx context.Context, stream lb.Stream, hasNoRival bool) error {
+	err := r.checkUnseenEncoder(ctx, stream, hasNoRival)
 	if err == nil {
 		return nil
 	}
@@ -36,7 +41,7 @@ func (r *Router) awaitUnseenEncoder(ctx context.Context, stream lb.Stream, isLas
 	}
 
 	for {
-		err = r.checkUnseenEncoder(ctx, stream, isLastEncoder)
+		err = r.checkUnseenEncoder(ctx, stream, hasNoRival)
 		if err == nil || !jobs.Sleep(ctx, fenceInterval) {
 			return err
 		}
@@ -45,7 +50,7 @@ func (r *Router) awaitUnseenEncoder(ctx context.Context, stream lb.Stream, isLas
 
 // checkUnseenEncoder returns nil if a guarded stream has no encoder but those at the peers that answer. It asks the
 // stream's origin only while a member is out of reach, or has not reported its encoder's end.
-func (r *Router) checkUnseenEncoder(ctx context.Context, stream lb.Stream, isLastEncoder bool) error {
+func (r *Router) checkUnseenEncoder(ctx context.Context, stream lb.Stream, hasNoRival bool) error {
 	_, origin, isPlaced := r.Balancer().Lookup(stream)
 	if !isPlaced || r.config.PublishersAt == nil || !r.config.Shows.IsGuarded(stream) {
 		return nil
@@ -56,12 +61,21 @@ func (r *Router) checkUnseenEncoder(ctx context.Context, stream lb.Stream, isLas
 		return nil
 	}
 
-	err := r.checkNoPublisherAt(ctx, origin, stream, isLastEncoder)
+	err := r.checkNoPublisherAt(ctx, origin, stream, hasNoRival)
 	if err == nil || r.hasSeenEncoder(ctx, stream) {
 		return nil
 	}
 
 	return err
+}
+
+// checkOtherSide returns nil unless another performer could begin a show of the same stream at a peer that works alone.
+func (r *Router) checkOtherSide(ctx context.Context, s *session) error {
+	if r.config.ServesAlone && s.feedsGuardedShow() && !s.hasNoRival() && !r.hasAskedAll(ctx) {
+		return errOtherSide
+	}
+
+	return nil
 }
 
 func (r *Router) isMemberMissing() bool { return r.config.Group.Size() < len(r.config.Group.Names()) }
@@ -76,7 +90,7 @@ func (r *Router) mayHaveCutOffPeer(stream lb.Stream) bool {
 
 // checkNoPublisherAt needs no answer from an origin's API if a peer has reported the last encoder's end. With
 // Config.ServesAlone, the other side may have begun another show since.
-func (r *Router) checkNoPublisherAt(ctx context.Context, origin lb.Origin, stream lb.Stream, isLastEncoder bool) error {
+func (r *Router) checkNoPublisherAt(ctx context.Context, origin lb.Origin, stream lb.Stream, hasNoRival bool) error {
 	if status, _ := r.Balancer().Origin(origin.ID); status.State == lb.Down {
 		return nil
 	}
@@ -94,7 +108,7 @@ func (r *Router) checkNoPublisherAt(ctx context.Context, origin lb.Origin, strea
 		return nil
 	case mayBeOnAir && (ctx.Err() != nil || isNoAnswer(err)):
 		return errUnseenEncoder
-	case mayBeOnAir && !isLastEncoder && !r.hasAskedAll(ctx):
+	case mayBeOnAir && !hasNoRival && !r.hasAskedAll(ctx):
 		return errCannotAsk
 	case r.hasMediaAt(context.WithoutCancel(ctx), origin, stream):
 		return errStillPlays

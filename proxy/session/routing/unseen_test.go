@@ -31,6 +31,8 @@ func (p *cutOffPeer) removeOtherMember() {
 	p.group.Connect(group.Backend{Known: func() []group.Member { return withFailedMember()[:1] }})
 }
 
+func (p *cutOffPeer) loseOtherMember() { p.group.Connect(group.Backend{Known: withFailedMember}) }
+
 func TestNextShowWaitsForTheEndOfAnEncoderThatIsOutOfReach(t *testing.T) {
 	for name, c := range map[string]struct {
 		origin func(*cutOffPeer)
@@ -91,12 +93,14 @@ func TestOnlyTheLastEncoderReturnsToAnOriginWithoutAnAPI(t *testing.T) {
 			p.publisher.Store(new(""))
 			p.Release(p.lease)
 			go p.router.Run(t.Context()) //nolint:errcheck // it returns nil
+			p.removeOtherMember()
 			time.Sleep(time.Minute)
 
 			first, err := p.open(t, true)
 			requireErr(t, "the first encoder", err, nil)
 			first.Count(1, 0)
 			time.Sleep(5 * time.Second)
+			p.loseOtherMember()
 
 			if servesAlone { // even an end that was seen says nothing of the other side
 				first.End(nil)
@@ -116,6 +120,53 @@ func TestOnlyTheLastEncoderReturnsToAnOriginWithoutAnAPI(t *testing.T) {
 			requireErr(t, "the first encoder again", err, nil)
 		})
 	}
+}
+
+// The origin's API cannot tell whether the other side has a show at another origin.
+func TestOnlyOnePerformerCanBeginOnEitherSide(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPeerOn(t, newStore(t), routing.Config{ServesAlone: true, CheckInterval: time.Second})
+		p.publisher.Store(new(""))
+		p.Release(p.lease)
+		go p.router.Run(t.Context()) //nolint:errcheck // it returns nil
+
+		perform := func() error {
+			time.Sleep(time.Minute)
+
+			encoder, err := p.open(t, true)
+			if err != nil {
+				return err
+			}
+
+			encoder.Count(1, 0)
+			time.Sleep(5 * time.Second)
+			encoder.End(nil)
+
+			return nil
+		}
+
+		requireErr(t, "an encoder without a stream key", perform(), proxy.ErrUnknownShow)
+
+		p.newEncoderKey(t)
+		requireErr(t, "the holder of the only key", perform(), nil)
+
+		anna := p.encoderKey
+		annasShow := p.shows.Latest(stream).ID
+		p.newEncoderKey(t)
+		requireErr(t, "the holder of a second key", perform(), proxy.ErrUnknownShow)
+
+		if p.shows.Latest(stream).ID != annasShow {
+			t.Error("the refused encoder has begun a show")
+		}
+
+		bella := p.encoderKey
+		p.encoderKey = anna
+		requireErr(t, "the last encoder", perform(), nil)
+
+		p.encoderKey = bella
+		p.removeOtherMember()
+		requireErr(t, "the second, with all members", perform(), nil)
+	})
 }
 
 // Such a stream has no origin yet when its encoder is first checked.

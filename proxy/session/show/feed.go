@@ -68,6 +68,8 @@ func (r *Register) OpenFeed(ctx context.Context, stream lb.Stream, session uint6
 		return
 	}
 
+	r.renew(ctx, latest.key())
+
 	f := r.feedOf(stream)
 	accepted := f.show
 	if time.Since(started) >= busyTime || f.isLongClosed() {

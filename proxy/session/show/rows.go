@@ -76,6 +76,15 @@ func (r *Register) setLater(ctx context.Context, next row) {
 	go r.replace(context.WithoutCancel(ctx), next) //nolint:errcheck // without the row, other peers take the safe side
 }
 
+// renew writes the rows of a stream again before they expire, because a show may be on air for weeks. It does not block.
+func (r *Register) renew(ctx context.Context, key string) {
+	for item := range r.store.Tables().Scan(table, key) {
+		if time.Since(item.Written()) > memory/2 {
+			go r.write(ctx, row{Key: item.Key, Value: item.Value}, item.Revision) //nolint:errcheck // the next call tries again
+		}
+	}
+}
+
 // replace writes a row, unless the table has a newer one.
 func (r *Register) replace(ctx context.Context, next row) (err error) {
 	const maxTries = 3
