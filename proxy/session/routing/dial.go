@@ -39,6 +39,8 @@ func (s *session) Dial(ctx context.Context) (net.Conn, error) {
 			return nil, cmp.Or(ended, err)
 		}
 
+		wasDown := s.describe(origin).IsDown // before the recovery looks, so that no verdict falls between the two
+
 		machine := recovery.Machine{State: recovery.Unreached, Cause: err, DialedAt: began}
 		err = follow.Drive(ctx, &recoverer{session: s, from: origin, machine: machine})
 		if err == nil {
@@ -49,6 +51,9 @@ func (s *session) Dial(ctx context.Context) (net.Conn, error) {
 		}
 
 		dial = s.redial
+		if wasDown && s.Origin().ID == origin.ID { // the recovery tries it in spite of its verdict
+			dial = s.dial
+		}
 	}
 }
 
@@ -58,9 +63,8 @@ func (s *session) redial(ctx context.Context, origin lb.Origin) (net.Conn, error
 	ctx, giveUp := context.WithCancelCause(ctx)
 	defer giveUp(nil)
 
-	wasDown := s.describe(origin).IsDown
 	go func() {
-		for !wasDown && jobs.Sleep(ctx, verdictPoll) {
+		for jobs.Sleep(ctx, verdictPoll) {
 			if s.describe(origin).IsDown {
 				giveUp(errDeclaredDown)
 			}
