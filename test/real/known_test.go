@@ -27,9 +27,6 @@ type knownFailure struct {
 	sign func(judge.Report) bool
 }
 
-// brokenPicture is what MediaMTX logs when it drops a picture, because its encoder's packet has not come in time.
-const brokenPicture = "invalid FU-A packet (non-starting)"
-
 // simple returns a show at one peer.
 func simple(clip string, encoder protocol, events ...event) show {
 	return show{deployment: onePeer, clip: clip, encoder: encoder, events: events}
@@ -56,19 +53,11 @@ func knownFailures() []knownFailure {
 		},
 	}, {
 		id: "lossy-webrtc", origin: "srs", example: lossyWebRTC, sign: lacksPictures,
-		name: "With a WebRTC encoder on a line with loss, SRS and MediaMTX drop pictures or whole GOPs at random, also without srsx.\n" +
-			"  `-whip-terminate` helps only against loss before the peer.",
+		name: "With a relayed WebRTC encoder on a line with loss, SRS and MediaMTX drop pictures or whole GOPs at random, also without srsx.",
 		covers: func(s *show, f fault) bool {
-			lossy := s.encodersWay()
-			if s.terminates {
-				lossy = s.lines[originsLine]
-			}
-
 			// By chance, the origin alone may have dropped one GOP less.
 			isLikeOrigin := f.got-f.limit <= originTolerance*(f.alone+s.gop().Seconds())
-			hasDroppedAll := f.measure == noMedia && strings.Contains(f.originLog, brokenPicture)
-
-			return s.encoder == webRTC && lossy.loss > 0 && ((f.measure == lost && isLikeOrigin) || hasDroppedAll)
+			return s.encoder == webRTC && !s.terminates && s.encodersWay().loss > 0 && f.measure == lost && isLikeOrigin
 		},
 	}, {
 		id: "forgotten-whip", origin: "srs-7.0.18", example: slowHandshake,

@@ -148,8 +148,9 @@ func (s *show) isBeyondRange() bool {
 	isBeyond := func(l line) bool { return l.roundTrip > maxRoundTrip || l.loss > maxLoss }
 	in := s.encodersWay()
 	isTooFarForSRS := s.is(realorigin.SRS) && s.encoder == webRTC && in.loss > 0 && in.roundTrip >= farWebRTC
+	isTooLossyForMediaMTX := s.is(realorigin.MediaMTX) && s.terminates && s.lines[originsLine].loss > 0
 
-	return isBeyond(in) || isBeyond(s.viewersWay()) || isTooFarForSRS
+	return isBeyond(in) || isBeyond(s.viewersWay()) || isTooFarForSRS || isTooLossyForMediaMTX
 }
 
 func (s *show) drawLines(r *rand.Rand) {
