@@ -10,7 +10,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -129,7 +128,7 @@ func viewerKinds(t *testing.T, edge *peertest.Peer) map[string]viewerKind {
 				_ = conn.Close()
 			}
 			return err
-		}, "REJECT (" + strconv.FormatInt(2403, 32) + ")"}, // as gosrt writes SRT_REJX_FORBIDDEN
+		}, "REJX_FORBIDDEN (2403)"},
 	}
 }
 

@@ -164,7 +164,7 @@ func TestSRTDoesNotGetPastTheHooks(t *testing.T) {
 		config.ConnectionTimeout = time.Minute // gosrt leaks a goroutine if this ends just as the answer comes
 		config.StreamId = id
 		_, err := gosrt.Dial("srt", p.AddrOf("srt"), config)
-		if !strings.Contains(fmt.Sprint(err), packet.HandshakeType(1000+want).String()) {
+		if !strings.Contains(fmt.Sprint(err), fmt.Sprintf("(%d)", want)) {
 			t.Errorf("%q: %v; want reason %d", id, err, want)
 		}
 	}

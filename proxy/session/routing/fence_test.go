@@ -93,7 +93,10 @@ func newPeerOn(t *testing.T, store lb.Store, config routing.Config) *cutOffPeer 
 
 	balancer := local.New(local.Config{Peer: "p", TTL: time.Hour, Probe: alwaysUp})
 	p := &cutOffPeer{Balancer: balancer, issuer: streamkey.NewIssuer(balancer.Store())}
-	t.Cleanup(func() { _ = p.Close() })
+	t.Cleanup(func() {
+		time.Sleep(time.Minute) // for the last checks
+		_ = p.Close()
+	})
 	p.publisher.Store(new("first"))
 
 	_ = p.Register(t.Context(), lb.Registration{Origin: routertest.StaticOrigin("x", "127.0.0.1:1", "")})
