@@ -131,7 +131,7 @@ func (p *cutOffPeer) newEncoderKey(t *testing.T) {
 	p.encoderKey = secret
 }
 
-func (p *cutOffPeer) open(t *testing.T, publish bool) (proxy.Session, error) {
+func (p *cutOffPeer) open(t *testing.T, publish bool) (proxy.Session, error) { //nolint:revive // publish is the direction
 	t.Helper()
 
 	client := netip.MustParseAddrPort("127.0.0.1:1")
