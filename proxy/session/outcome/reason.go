@@ -42,10 +42,10 @@ func explain(r Reason) (text, do string) {
 	case NoRoom:
 		return "no origin for their stream had room", "add an origin, or raise its limits; srsx capacity -origins shows them"
 	case Undecided:
-		return "no origin is chosen in time", "check the disk and the network of the leader, or Redis; run srsx doctor"
+		return "no origin is chosen in time", "start any missing peer, or check the disk and the network of the leader, or Redis; run srsx doctor"
 	case UnknownShow:
 		return "a private show cannot be told from the last one",
-			`"client refused" in that peer's log has the cause: a peer that is cut off, the last encoder, or an origin without an API`
+			`start any missing peer; "client refused" in that peer's log names the cause, such as the last encoder or an origin without an API`
 	case Limit:
 		return "a limit is reached", "raise it in the section limits, or add a peer or an edge"
 	case NoDecision:

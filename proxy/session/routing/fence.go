@@ -27,7 +27,7 @@ import (
 
 const callShowsOnAir = group.Call[group.Nothing, showsOnAir](group.ShowsOnAir)
 
-var errFenced = fmt.Errorf("%w: this peer is cut off from others, and cannot tell which show is on air", proxy.ErrUnknownShow)
+var errFenced = fmt.Errorf("%w: this peer has lost contact with others, and cannot tell which show is on air", proxy.ErrUnknownShow)
 
 // showsOnAir is what a peer knows better than the log.
 type showsOnAir struct {
