@@ -125,3 +125,38 @@ func TestHeartbeatOlderThanFailureIsIgnored(t *testing.T) {
 		w.expect("0s a down: dial refused; connection refused")
 	})
 }
+
+// A host that reboots raises a false alarm as its origin closes the sessions, and is silent a moment later.
+func TestFalseAlarmDelaysNoVerdictByAWholeProbe(t *testing.T) {
+	others := &fakePoll{verdict: liveness.ErrInconclusive}
+	firstEnds := sync.OnceValue(func() time.Time { return time.Now().Add(liveness.ProbeTimeout) })
+
+	poll := func(ctx context.Context, o lb.Origin) error {
+		err := others.poll(ctx, o)
+		if errors.Is(err, errSeenDead) {
+			time.Sleep(time.Until(firstEnds()))
+		}
+
+		return err
+	}
+
+	withTracker(t, func(w *fixture) {
+		w.watch("a", "1", false)
+		w.tracker.Suspect("a", errors.New("session broken"))
+		w.after(time.Second)
+
+		w.mu.Lock()
+		w.slow = time.Hour
+		w.mu.Unlock()
+		others.setVerdict(errSeenDead)
+
+		w.tracker.Suspect("a", errors.New("no answer"))
+		w.after(liveness.ProbeTimeout * 3 / 2)
+
+		if a := w.now("a"); a.State != lb.Down {
+			w.Errorf("the origin is %s; want down after one probe's time and a little more", a.State)
+		}
+
+		w.after(liveness.ProbeTimeout) // for a poll that is late
+	}, poll)
+}

@@ -49,7 +49,7 @@ type Config struct {
 	Probe Prober        // default: [NoProbe]
 	// Poll asks the other peers to probe, so that one peer's broken network decides nothing. It
 	// returns nil if they agree that the origin is alive, [ErrInconclusive] if they disagree, and
-	// another error if it is dead. If Poll is nil, the local probe decides.
+	// another error if it is dead. A call joins one that is still running. If Poll is nil, the local probe decides.
 	Poll Prober
 	// NeedsProbe reports whether a heartbeat is not enough to bring an origin up, and only starts a probe. Optional.
 	NeedsProbe func(lb.OriginID) bool
@@ -261,7 +261,7 @@ type probeTask struct {
 	reason error
 	// contested means that the origin is down or suspected, so one peer's probe is not enough.
 	contested bool
-	// early means that polls are paused, so the peers are asked only if the local probe fails.
+	// early means that polls are paused, so the peers are asked only if the local probe fails or is slow.
 	early bool
 }
 
@@ -339,6 +339,12 @@ func (t *Tracker) probe(ctx context.Context, task probeTask) {
 func (t *Tracker) evaluate(ctx context.Context, task probeTask) error {
 	if task.contested && t.config.Poll != nil {
 		return t.config.Poll(ctx, task.origin)
+	}
+
+	// One after the other, a silent probe and its poll would outlast an encoder's wait for its next origin.
+	if task.early && t.config.Poll != nil {
+		overlap := time.AfterFunc(slowProbe, func() { _ = t.config.Poll(ctx, task.origin) }) // the call below joins it
+		defer overlap.Stop()
 	}
 
 	err := t.config.Probe.Check(ctx, task.origin)
