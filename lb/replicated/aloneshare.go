@@ -96,7 +96,7 @@ func (l *leader) keepShares(context.Context) {
 			l.shares[key] = its
 
 			if !isKnown && runsAt(&o.Origin, m) {
-				l.detector.suspect(o.ID, lb.Verdict{Text: "the peer on its host is silent"})
+				l.detector.suspect(o.ID, lb.Verdict{Text: "the peer on its host fell silent"})
 			}
 
 			if hosts.mayUse(m, &o.Origin) {
