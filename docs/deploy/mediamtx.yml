@@ -19,5 +19,8 @@ authInternalUsers:
 # With this, HLS does not pause in a drain, and follows a stream to SRS or nginx-rtmp. It turns off low-latency HLS.
 #hlsVariant: mpegts
 
+# With the default of 7, an HLS viewer loses media after a pause of 14 s, if a key frame comes every 2 s.
+#hlsSegmentCount: 15
+
 paths:
   all_others:

@@ -139,6 +139,7 @@ func (s *show) withExtras(t *testing.T, config string) string {
 	case realorigin.MediaMTX:
 		change(s.languages, "hlsVariant: mpegts", "hlsVariant: fmp4")
 		change(s.longWindow, "hlsVariant:", "hlsSegmentCount: 1800\nhlsVariant:")
+		change(s.has(outage) && !s.longWindow, "hlsVariant:", "hlsSegmentCount: 15\nhlsVariant:") // as promises.md advises
 		change(s.records, "pathDefaults: {", "pathDefaults: {record: true, recordPath: '{dir}/%path-%s-%f', ")
 	case realorigin.Nginx:
 		change(s.longWindow, "hls on;", "hls on; hls_playlist_length 1h;")
