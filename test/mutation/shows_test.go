@@ -51,6 +51,26 @@ func privateShows() map[string]mutation {
 			[]string{"srsx/proxy/session/routing", "-run", "^TestOnlyOnePerformerCanBeginOnEitherSide$"},
 			"without a stream key: <nil>",
 		},
+		"a replaced key brings no second performer": {
+			"proxy/session/access/streamkeys.go", "time.Now().Add(-longestAbsence)", "time.Now().Add(longestAbsence)",
+			[]string{"srsx/proxy/session/routing", "-run", "^TestReplacedKeyBringsNoSecondPerformer$"},
+			"the new key: <nil>",
+		},
+		"a change of performers needs each member": {
+			"proxy/session/show/rows.go", "1+len(replies)+len(gaps.TooOld)", "1+len(replies)+len(gaps.All())",
+			[]string{"srsx/proxy/session/routing", "-run", "^TestNewPerformerIsRefusedIfAMemberMissesTheShow$"},
+			"the encoder: <nil>",
+		},
+		"the last performer gives way to a show that it has heard of": {
+			"proxy/session/show/feed.go", "return s.encoder != encoder", "return false",
+			[]string{"srsx/proxy/session/routing", "-run", "^TestLastPerformerIsRefusedOnceAnotherShowHasBegun$"},
+			"the next show: <nil>",
+		},
+		"the leader serves no show of a peer that works alone": {
+			"proxy/session/routing/fence.go", "r.config.ServesAlone && r.GuardsPlaying()", "false",
+			[]string{"srsx/proxy/session/routing", "-run", "^TestShowOfTheOtherSideIsNotServed$"},
+			"a guest: <nil>",
+		},
 		"a private show outlasts a day": {
 			"proxy/session/show/rows.go", "> memory/2", "> memory*2",
 			[]string{"srsx/proxy/session/show", "-run", "^TestShowOnAirOutlastsThatDay$"},

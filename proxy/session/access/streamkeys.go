@@ -184,10 +184,16 @@ func (g *Guard) RevokedWithin(stream lb.Stream, age time.Duration) bool {
 }
 
 // IsOnlyPublisher reports whether a grant is for the one stream key that can publish a stream. No key or secret of a
-// rule may open that stream either.
+// rule may open that stream either. Nor may a revoked key, at a member that has missed its revocation.
 func (g *Guard) IsOnlyPublisher(stream lb.Stream, grant proxy.Grant) bool {
+	const longestAbsence = 72 * time.Hour // of a member
+
 	owner, isLocked := g.Keys().Lock(identify.Canonical(stream), true)
 	if !isLocked || !slices.Equal(g.Keys().IDsOf(owner, true, 2), []string{grant.KeyID}) {
+		return false
+	}
+
+	if g.Keys().HasRevoked(owner, true, time.Now().Add(-longestAbsence)) {
 		return false
 	}
 

@@ -42,6 +42,12 @@ func TestOnlyPublisherIsTheOneKeyThatCanOpenAStream(t *testing.T) {
 	shared := "live/shared" + issue(t, issuer, toPublish("live/shared"))
 	issue(t, issuer, toPublish("live/shared"))
 
+	replaced := "live/replaced" + issue(t, issuer, toPublish("live/replaced"))
+	old, _, _, _ := issuer.Create(t.Context(), toPublish("live/replaced"))
+	if _, err := issuer.Revoke(t.Context(), old.ID); err != nil {
+		t.Fatal(err)
+	}
+
 	for name, test := range map[string]struct {
 		rules   []access.Rule
 		address string
@@ -51,6 +57,7 @@ func TestOnlyPublisherIsTheOneKeyThatCanOpenAStream(t *testing.T) {
 		"a rule for stream keys":   {[]access.Rule{{NeedsKey: true}}, cam, true},
 		"another stream's secret":  {[]access.Rule{{Match: match("paid/*"), Secrets: []string{"s"}}, {}}, cam, true},
 		"one of two keys":          {nil, shared, false},
+		"another was just revoked": {nil, replaced, false},
 		"a stream without keys":    {nil, "live/open", false},
 		"a rule has a key too":     {[]access.Rule{{Keys: []string{"k"}}}, cam, false},
 		"another network may sign": {[]access.Rule{{From: from("10.0.0.0/8"), Secrets: []string{"s"}}, {}}, cam, false},

@@ -106,7 +106,8 @@ func (k *fenceKeeper) look(ctx context.Context, next *showFence) (isInContact bo
 	r := k.router
 
 	isDecisive := r.isLogWorking()
-	if !r.config.Shows.HasShows() { // a peer that starts may not have read them yet
+	mayMissFirstShow := r.config.ServesAlone && r.GuardsPlaying()
+	if !r.config.Shows.HasShows() && !mayMissFirstShow { // a peer that starts may not have read them yet
 		return isDecisive
 	}
 
@@ -234,14 +235,17 @@ func (g *gate) isFenced(req *proxy.Request) bool {
 // stops reports whether a fence does not let the latest show of a stream pass.
 func (g *gate) stops(f *showFence, stream lb.Stream) bool {
 	id := g.showOf(stream).ID
-	if id == "" {
+	placement, _, _ := g.balancer().Lookup(stream)
+
+	// A stream that the leader has found at its origin may have a show at a peer that works alone.
+	mayHaveUnknownShow := g.servesAlone && f.contactSince.IsZero() && g.shows.IsGuarded(stream)
+	if id == "" && !mayHaveUnknownShow {
 		return false
 	}
 	if !f.contactSince.IsZero() {
 		return f.contactSince.Sub(f.lastSaw(id)) > fenceDelay
 	}
 
-	placement, _, _ := g.balancer().Lookup(stream)
 	awaitsViewer := g.channels.IsOnDemand(stream) && !placement.Publishing
 
 	return !awaitsViewer && !f.shows[id] && !f.feeds[feed{placement.Origin, stream}]

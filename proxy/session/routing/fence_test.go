@@ -41,7 +41,8 @@ type cutOffPeer struct {
 	guard      *access.Guard
 	lease      lb.Lease // of the encoder
 	issuer     *streamkey.Issuer
-	encoderKey string // empty: the stream is not locked
+	encoderKey string        // empty: the stream is not locked
+	lastChecks time.Duration // how long the end of the test waits for them
 }
 
 func (p *cutOffPeer) Decisive() error {
@@ -91,10 +92,19 @@ func newCutOffPeer(t *testing.T, config routing.Config) *cutOffPeer {
 func newPeerOn(t *testing.T, store lb.Store, config routing.Config) *cutOffPeer {
 	t.Helper()
 
+	p := newPeerWithoutShows(t, store, config)
+	p.shows.Begin(t.Context(), stream, "")
+
+	return p
+}
+
+func newPeerWithoutShows(t *testing.T, store lb.Store, config routing.Config) *cutOffPeer {
+	t.Helper()
+
 	balancer := local.New(local.Config{Peer: "p", TTL: time.Hour, Probe: alwaysUp})
-	p := &cutOffPeer{Balancer: balancer, issuer: streamkey.NewIssuer(balancer.Store())}
+	p := &cutOffPeer{Balancer: balancer, issuer: streamkey.NewIssuer(balancer.Store()), lastChecks: time.Minute}
 	t.Cleanup(func() {
-		time.Sleep(time.Minute) // for the last checks
+		time.Sleep(p.lastChecks)
 		_ = p.Close()
 	})
 	p.publisher.Store(new("first"))
@@ -109,7 +119,6 @@ func newPeerOn(t *testing.T, store lb.Store, config routing.Config) *cutOffPeer 
 	config.Group.Connect(group.Backend{Known: withFailedMember})
 	config.Access = access.New(access.Config{Play: []access.Rule{{Keys: []string{"k"}}}}, access.Peers{StreamKeys: p.issuer.Keys})
 	config.Shows = show.NewRegister(store, config.Group, allGuarded{}, slog.New(slog.DiscardHandler))
-	config.Shows.Begin(t.Context(), stream, "")
 	config.PublishersAt = p.list
 
 	p.shows = config.Shows
@@ -129,6 +138,14 @@ func (p *cutOffPeer) newEncoderKey(t *testing.T) {
 	requireErr(t, "a stream key", err, nil)
 
 	p.encoderKey = secret
+}
+
+// newPerformer also makes the holder of that key the encoder of the latest show.
+func (p *cutOffPeer) newPerformer(t *testing.T) {
+	t.Helper()
+
+	p.newEncoderKey(t)
+	p.shows.Begin(t.Context(), stream, routing.EncoderWithKey(stream, p.encoderKey))
 }
 
 func (p *cutOffPeer) open(t *testing.T, publish bool) (proxy.Session, error) { //nolint:revive // publish is the direction
@@ -183,7 +200,7 @@ func TestCutOffPeerServesOnlyTheShowThatItKnows(t *testing.T) {
 func TestLeaderHasAFenceIfTheOtherMayWorkAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := startCutOffPeer(t, routing.Config{ServesAlone: true})
-		p.newEncoderKey(t)
+		p.newPerformer(t)
 		if _, err := p.open(t, false); !errors.Is(err, lb.ErrUndecided) {
 			t.Errorf("a viewer of an unknown publisher gets %v", err)
 		}
@@ -210,7 +227,7 @@ func TestLeaderHasAFenceIfTheOtherMayWorkAlone(t *testing.T) {
 func TestGraceGivesNoPassageThroughAFence(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := startCutOffPeer(t, routing.Config{ServesAlone: true, PublisherGrace: time.Minute})
-		p.newEncoderKey(t)
+		p.newPerformer(t)
 		p.publisher.Store(new(""))
 
 		encoder, _ := p.open(t, true)
@@ -251,7 +268,7 @@ func TestBreakHoldsBehindAFence(t *testing.T) {
 	for away, continues := range map[time.Duration]bool{30 * time.Second: true, 90 * time.Second: false} {
 		synctest.Test(t, func(t *testing.T) {
 			p := startCutOffPeer(t, routing.Config{ServesAlone: true})
-			p.newEncoderKey(t)
+			p.newPerformer(t)
 			p.shows.SetBreak(time.Minute)
 			p.publisher.Store(new(""))
 

@@ -102,12 +102,16 @@ func (s *session) encoder() string {
 	return string(s.Credentials) + s.Grant().KeyID
 }
 
-// hasNoRival reports whether a publisher is the one whom a peer that is cut off may have too: the stream's last, or the
-// holder of its only key.
+// hasNoRival reports whether a publisher is the one whom a peer that is cut off may have too: the stream's last. If
+// none is remembered, that is the holder of its only key.
 func (s *session) hasNoRival() bool {
 	config := &s.connector.config
 
-	return config.Shows.WasFedBy(s.Request.Stream, s.encoder()) || config.Access.IsOnlyPublisher(s.Request.Stream, s.Grant())
+	if last := config.Shows.LastEncoder(s.Request.Stream); last != "" {
+		return last == s.encoder()
+	}
+
+	return config.Access.IsOnlyPublisher(s.Request.Stream, s.Grant())
 }
 
 // beginShow starts a show, unless the publisher returns from a break. It reports whether it did.

@@ -63,7 +63,7 @@ func TestCutOffPeerConnectsAnEncoderOnlyIfItKnowsTheShow(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			p := startCutOffPeer(t, c.config)
-			p.newEncoderKey(t)
+			p.newPerformer(t)
 			p.publisher.Store(new(""))
 
 			encoder, err := p.open(t, true)

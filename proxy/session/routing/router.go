@@ -59,7 +59,7 @@ func New(balancer lb.Balancer, config Config) *Router {
 	r.gate = gate{
 		sessions: config.Limits.ForSessions(), placements: config.Limits.ForPlacements(),
 		rules: config.Access, admission: config.Admission, hold: config.Hold, channels: config.Channels, balancer: r.Balancer,
-		upstream: config.Upstream, shows: config.Shows, remote: config.Remote,
+		upstream: config.Upstream, shows: config.Shows, remote: config.Remote, servesAlone: config.ServesAlone,
 	}
 	callNextShow.Handle(config.Group, r.answerNextShow)
 	callEndShow.Handle(config.Group, r.answerEndShow)

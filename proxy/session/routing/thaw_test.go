@@ -54,6 +54,8 @@ func TestReviewAfterAFreezeWaitsForTheGuestsOfAPastShow(t *testing.T) {
 // After a freeze, a member may first have to find the leader again.
 func TestGuestStaysIfTheLogReturnsDuringTheReview(t *testing.T) {
 	p := newCutOffPeer(t, routing.Config{})
+	p.lastChecks = 0 // this test has the real clock
+
 	ctx, stop := context.WithCancel(t.Context())
 	var running sync.WaitGroup
 	defer running.Wait()

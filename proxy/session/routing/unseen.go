@@ -19,14 +19,15 @@ import (
 //
 // With Config.ServesAlone, the origin's answer is not enough. Each side of a partition could begin a show at another
 // origin, and a failover or the end of the partition would mix them. So only one performer may begin on any side.
+// The sides must agree who that is. So another performer's show gets no media until each member has heard of it, and a
+// peer that has heard of it no longer admits the last performer on its own.
 
 var (
 	errUnseenEncoder = fmt.Errorf("%w: the origin may still have the last encoder, at a peer that is cut off; stop that encoder", proxy.ErrUnknownShow)
 	errCannotAsk     = fmt.Errorf("%w: a missing peer may have an encoder of this stream, and this peer cannot ask the origin; "+
 		"give the peers the origin's API, or run srsx force-leave for a dead peer", proxy.ErrUnknownShow)
 	errStillPlays = fmt.Errorf("%w: the origin still plays this stream; stop its last encoder, or give the peers the origin's API", proxy.ErrUnknownShow)
-	errOtherSide  = fmt.Errorf("%w: while a peer is missing, serve-alone admits only a private stream's last encoder or its only key; "+
-		"start that peer, or remove it", proxy.ErrUnknownShow)
+	errOtherSide  = fmt.Errorf("%w: while a peer is missing, a private stream cannot change its performer; start that peer, or remove it", proxy.ErrUnknownShow)
 )
 
 // awaitUnseenEncoder is checkUnseenEncoder, but waits until ctx ends.
@@ -71,7 +72,15 @@ func (r *Router) checkUnseenEncoder(ctx context.Context, stream lb.Stream, hasNo
 
 // checkOtherSide returns nil unless another performer could begin a show of the same stream at a peer that works alone.
 func (r *Router) checkOtherSide(ctx context.Context, s *session) error {
-	if r.config.ServesAlone && s.feedsGuardedShow() && !s.hasNoRival() && !r.hasAskedAll(ctx) {
+	mayHaveOtherSide := r.config.ServesAlone && s.feedsGuardedShow()
+	if !mayHaveOtherSide || (s.hasNoRival() && !r.config.Shows.MayBeOfAnother(s.Request.Stream, s.encoder())) {
+		return nil
+	}
+
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), fenceDelay)
+	defer cancel()
+
+	if !r.config.Shows.TellAll(ctx, s.Request.Stream) {
 		return errOtherSide
 	}
 

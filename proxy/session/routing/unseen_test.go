@@ -122,53 +122,6 @@ func TestOnlyTheLastEncoderReturnsToAnOriginWithoutAnAPI(t *testing.T) {
 	}
 }
 
-// The origin's API cannot tell whether the other side has a show at another origin.
-func TestOnlyOnePerformerCanBeginOnEitherSide(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		p := newPeerOn(t, newStore(t), routing.Config{ServesAlone: true, CheckInterval: time.Second})
-		p.publisher.Store(new(""))
-		p.Release(p.lease)
-		go p.router.Run(t.Context()) //nolint:errcheck // it returns nil
-
-		perform := func() error {
-			time.Sleep(time.Minute)
-
-			encoder, err := p.open(t, true)
-			if err != nil {
-				return err
-			}
-
-			encoder.Count(1, 0)
-			time.Sleep(5 * time.Second)
-			encoder.End(nil)
-
-			return nil
-		}
-
-		requireErr(t, "an encoder without a stream key", perform(), proxy.ErrUnknownShow)
-
-		p.newEncoderKey(t)
-		requireErr(t, "the holder of the only key", perform(), nil)
-
-		anna := p.encoderKey
-		annasShow := p.shows.Latest(stream).ID
-		p.newEncoderKey(t)
-		requireErr(t, "the holder of a second key", perform(), proxy.ErrUnknownShow)
-
-		if p.shows.Latest(stream).ID != annasShow {
-			t.Error("the refused encoder has begun a show")
-		}
-
-		bella := p.encoderKey
-		p.encoderKey = anna
-		requireErr(t, "the last encoder", perform(), nil)
-
-		p.encoderKey = bella
-		p.removeOtherMember()
-		requireErr(t, "the second, with all members", perform(), nil)
-	})
-}
-
 // Such a stream has no origin yet when its encoder is first checked.
 func TestRefusedEncoderHasNoBreakToReturnFrom(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -143,9 +143,33 @@ func (r *Register) LastFed(stream lb.Stream) ID {
 	return cmp.Or(r.feedOf(stream).show, r.Latest(stream).ID)
 }
 
-// WasFedBy reports whether an encoder has the credentials of the last one that sent media.
-func (r *Register) WasFedBy(stream lb.Stream, encoder string) bool {
-	return r.HasShows() && r.feedOf(stream).encoder == encoder
+// LastEncoder returns the last encoder that has sent media, as [Register.Begin] got it, or "".
+func (r *Register) LastEncoder(stream lb.Stream) string {
+	if !r.HasShows() {
+		return ""
+	}
+
+	if encoder := r.feedOf(stream).encoder; encoder != noEncoder {
+		return encoder
+	}
+
+	return ""
+}
+
+// MayBeOfAnother reports whether the latest show of a stream may be another encoder's. A peer hears of a show before it
+// learns whose that is, and before its media flows.
+func (r *Register) MayBeOfAnother(stream lb.Stream, encoder string) bool {
+	latest := r.Latest(stream).ID
+	if latest == "" {
+		return false
+	}
+
+	s := r.stateOf(keyOf(stream))
+	if f := r.feedOf(stream); s.phase == closed && f.show == latest { // that state names no encoder
+		return f.encoder != encoder
+	}
+
+	return s.encoder != encoder
 }
 
 // HadEncoderLately reports whether the encoder of a show may have gone so recently that an origin still lists it.

@@ -69,7 +69,7 @@ type Register struct {
 // NewRegister returns a register, and tells the other peers that this one checks shows.
 func NewRegister(store lb.Store, peers *group.Group, guard Guard, log *slog.Logger) *Register {
 	r := &Register{store: store, peers: peers, guard: guard, log: log, started: time.Now()}
-	callKnowsShows.Serve(peers, r.hear)
+	callKnowsShows.Handle(peers, r.answerRow)
 
 	return r
 }

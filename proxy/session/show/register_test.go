@@ -43,7 +43,7 @@ func TestShowOnAirOutlastsThatDay(t *testing.T) {
 			time.Sleep(time.Hour)
 		}
 
-		if shows.Latest(stream).ID != id || !shows.WasFedBy(stream, "anna") {
+		if shows.Latest(stream).ID != id || shows.LastEncoder(stream) != "anna" {
 			t.Errorf("after 26 hours the show is %q; want %q, with its encoder", shows.Latest(stream).ID, id)
 		}
 	})

@@ -22,6 +22,8 @@ const callKnowsShows = group.Call[row, group.Nothing](group.KnowsShows)
 type row struct {
 	Key   string `json:"key,omitempty"`
 	Value string `json:"value,omitempty"`
+
+	MustSave bool `json:"save,omitempty"` // in a call: answer only when the disk has it
 }
 
 // get returns the value of a row, or "".
@@ -38,13 +40,34 @@ func (r *Register) get(key string) string {
 }
 
 // hear makes a row count at this peer.
-func (r *Register) hear(news row) group.Nothing {
+func (r *Register) hear(news row) {
 	if news.Value > r.get(news.Key) {
 		r.hasHeard.Store(true)
 		r.pending.Store(news.Key, news.Value)
 	}
+}
 
-	return group.Nothing{}
+func (r *Register) answerRow(ctx context.Context, news row) (group.Nothing, error) {
+	r.hear(news)
+
+	if !news.MustSave {
+		return group.Nothing{}, nil
+	}
+
+	err := r.saveUnlogged(ctx) // first, because the tables may get the row meanwhile
+
+	return group.Nothing{}, errors.Join(err, r.store.Save())
+}
+
+// TellAll reports whether each member has confirmed that it knows the latest show of a stream, even after a restart.
+// It waits until ctx ends.
+func (r *Register) TellAll(ctx context.Context, stream lb.Stream) bool {
+	news := row{Key: keyOf(stream), MustSave: true}
+	news.Value = r.get(news.Key)
+
+	replies, gaps := callKnowsShows.Collect(ctx, r.peers.Others(), news)
+
+	return 1+len(replies)+len(gaps.TooOld) >= len(r.peers.Names())
 }
 
 // set writes a row. If that fails, it tells the other peers. While the cluster cannot decide, it goes on trying
@@ -61,7 +84,7 @@ func (r *Register) set(ctx context.Context, next row) {
 	}
 
 	r.hear(next)
-	r.saveUnlogged(ctx)
+	_ = r.saveUnlogged(ctx) // it has logged that
 	r.tellOthers(ctx, next)
 
 	if retry {

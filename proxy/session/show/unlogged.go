@@ -41,9 +41,9 @@ func (r *Register) Restore(saved string, save func(text string) error) {
 	}
 }
 
-func (r *Register) saveUnlogged(ctx context.Context) {
+func (r *Register) saveUnlogged(ctx context.Context) error {
 	if r.save == nil {
-		return
+		return nil
 	}
 
 	r.saving.Lock()
@@ -58,6 +58,8 @@ func (r *Register) saveUnlogged(ctx context.Context) {
 	if err != nil {
 		r.log.ErrorContext(ctx, "a new show is not saved", "err", err, "next", "do not restart this peer before its cluster is back")
 	}
+
+	return err
 }
 
 // LogJob brings those shows into the log, also after their encoders have left.
