@@ -300,7 +300,12 @@ func TestShowWithoutTheLogOutlastsARestart(t *testing.T) {
 			return r
 		}
 
-		begun := start(undecidedStore{}).Begin(t.Context(), stream, "")
+		begun := start(undecidedStore{}).Begin(t.Context(), stream, "anna")
+
+		restarted := start(undecidedStore{})
+		if restarted.MayBeOfAnother(stream, "anna") || !restarted.MayBeOfAnother(stream, "bella") {
+			t.Error("a restart has lost whose show it is")
+		}
 
 		store := shared.New(shared.Config{})
 		log := local.New(local.Config{Peer: "p", Store: store})

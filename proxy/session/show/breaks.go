@@ -22,6 +22,8 @@ const (
 	inBreak phase = "break"  // its encoder has left
 	closed  phase = "closed" // by the operator
 	free    phase = "free"   // it began while its stream was open to all
+
+	restored phase = "restored" // only its encoder is known; see unlogged.go
 )
 
 // stateSuffix follows the key of the show's own row.

@@ -200,6 +200,10 @@ func (r *Register) Begin(ctx context.Context, stream lb.Stream, encoder string) 
 		r.setLater(ctx, begun.next(free, encoder, time.Now()))
 	}
 
+	if stored, _ := r.store.Tables().Get(table, next.Key); stored.Value < next.Value {
+		_ = r.saveUnlogged(ctx) // now with its encoder; an error is logged
+	}
+
 	return showOf(next.Key, next.Value).ID
 }
 

@@ -10,6 +10,7 @@ import (
 )
 
 // If a restart lost a show that the log has not taken, the links of the last show would open its files.
+// So a file has a line for each: its ID, and its encoder if this peer knows that.
 
 // Unlogged returns the shows that count at this peer, although its tables lack them.
 func (r *Register) Unlogged() (ids []ID) {
@@ -34,9 +35,17 @@ func (r *Register) Unlogged() (ids []ID) {
 func (r *Register) Restore(saved string, save func(text string) error) {
 	r.save = save
 
-	for id := range strings.FieldsSeq(saved) {
-		if s := Parse(id).ID; time.Since(s.Began()) < memory {
-			r.Hear(s)
+	for line := range strings.Lines(saved) {
+		text, encoder, _ := strings.Cut(strings.TrimSpace(line), " ")
+		id := Parse(text).ID
+		if time.Since(id.Began()) >= memory {
+			continue
+		}
+
+		r.Hear(id)
+
+		if s := r.stateOf(id.key()); encoder != "" && s.phase == "" && r.Find(id).ID == id {
+			r.hear(s.next(restored, encoder, id.Began().Add(-time.Millisecond))) // any later row replaces it
 		}
 	}
 }
@@ -51,7 +60,8 @@ func (r *Register) saveUnlogged(ctx context.Context) error {
 
 	var text strings.Builder
 	for _, id := range r.Unlogged() {
-		text.WriteString(string(id) + "\n")
+		line := string(id) + " " + r.stateOf(id.key()).encoder
+		text.WriteString(strings.TrimSpace(line) + "\n")
 	}
 
 	err := r.save(text.String())
