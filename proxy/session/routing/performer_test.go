@@ -58,7 +58,7 @@ func (p *cutOffPeer) meetOtherMember(t *testing.T, isInReach func() bool) *show.
 				return nil, context.DeadlineExceeded
 			}
 
-			return other.Answer(message)
+			return other.Answer(message) //nolint:contextcheck // as from the network
 		},
 	})
 
