@@ -80,8 +80,16 @@ func (k *fenceKeeper) review(ctx context.Context) {
 		r.missedAt.Store(time.Now().UnixMilli())
 	}
 
-	k.wasInContact = k.look(ctx, next)
-	if k.wasInContact {
+	before := r.gate.fence.Load()
+	isInContact := k.look(ctx, next)
+
+	freeze.Await()
+	if r.gate.fence.Load() != before { // a freeze has interrupted the look, so its answers are old
+		return
+	}
+
+	k.wasInContact = isInContact
+	if isInContact {
 		r.reviewOutage(ctx)
 		k.dueAt = time.Now().Add(fenceDelay)
 		k.witness.restart(func(lb.Stream) bool { return true })
@@ -143,7 +151,11 @@ func (r *Router) isLogWorking() bool {
 
 // askForShows returns the number of peers that have answered, with this one.
 func (r *Router) askForShows(ctx context.Context, into *showFence) (reached int) {
-	replies, gaps := callShowsOnAir.Collect(ctx, r.config.Group.All(), group.Nothing{})
+	return r.askPeersForShows(ctx, r.config.Group.All(), into)
+}
+
+func (r *Router) askPeersForShows(ctx context.Context, peers group.Peers, into *showFence) (reached int) {
+	replies, gaps := callShowsOnAir.Collect(ctx, peers, group.Nothing{})
 
 	into.shows = make(map[show.ID]bool)
 	for _, reply := range replies {
@@ -182,8 +194,9 @@ func (r *Router) answerShowsOnAir(group.Nothing) showsOnAir {
 	for _, e := range r.All() {
 		s, isOwn := e.Owner.(*session)
 		hasLostOrigin := isOwn && !isInContact && !r.config.ServesAlone && s.confirming.Load() > 0
+		hasEnded := !isInContact && isEnding(e)
 
-		if e.Request.Publish && !hasLostOrigin && e.Bytes() > 0 && checkEncoder(e) == nil { // without bytes, the origin may yet refuse it
+		if e.Request.Publish && !hasLostOrigin && !hasEnded && e.Bytes() > 0 && checkEncoder(e) == nil { // without bytes, the origin may yet refuse it
 			streams = append(streams, e.Request.Stream)
 		}
 	}
@@ -196,6 +209,11 @@ func (r *Router) answerShowsOnAir(group.Nothing) showsOnAir {
 	}
 
 	return answer
+}
+
+// isEnding reports whether a session or a mirror is canceled.
+func isEnding(e *sessions.Entry) bool {
+	return e.Owner.(interface{ Context() context.Context }).Context().Err() != nil //nolint:errcheck // the table holds nothing else
 }
 
 func (r *Router) endFenced() {

@@ -34,6 +34,7 @@ type cutOffPeer struct {
 	placeTime    atomic.Int64 // a time.Duration
 
 	hasLostLog atomic.Bool
+	worksAlone atomic.Bool
 	publisher  atomic.Pointer[string] // at the origin; nil: its API fails
 	router     *routing.Router
 	shows      *show.Register
@@ -46,6 +47,9 @@ type cutOffPeer struct {
 }
 
 func (p *cutOffPeer) Decisive() error {
+	if p.worksAlone.Load() {
+		return lb.ErrAlone
+	}
 	if p.hasLostLog.Load() {
 		return lb.ErrUndecided
 	}
@@ -285,6 +289,29 @@ func TestBreakHoldsBehindAFence(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestEndOfAShowReachesTheLogLater(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := &flakyStore{Store: newStore(t)}
+		start := func() *show.Register {
+			return show.NewRegister(store, group.New("p", "p"), allGuarded{}, slog.New(slog.DiscardHandler))
+		}
+
+		shows := start()
+		shows.Begin(t.Context(), stream, "anna")
+		synctest.Wait()
+
+		store.isDown.Store(true)
+		requireErr(t, "stream end", shows.Close(t.Context(), stream), lb.ErrUndecided)
+
+		store.isDown.Store(false)
+		_ = shows.LogJob().Do(t.Context())
+
+		if !start().IsClosed(stream) {
+			t.Error("another peer would continue the show")
+		}
+	})
 }
 
 func TestShowWithoutTheLogOutlastsARestart(t *testing.T) {

@@ -2,6 +2,7 @@ package routing
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strconv"
 	"sync"
@@ -57,7 +58,19 @@ func (r *Router) awaitShowStart(ctx context.Context, s *session) (mayBegin bool,
 		return true, err
 	}
 
+	r.noteMissedBreak(context.WithoutCancel(ctx), s)
+
 	return true, r.awaitUnseenEncoder(ctx, s.Request.Stream, s.hasNoRival())
+}
+
+// noteMissedBreak is for an encoder that comes from a lost peer to one that works alone. No log has reported its absence.
+func (r *Router) noteMissedBreak(ctx context.Context, s *session) {
+	stream := s.Request.Stream
+	isAlone := r.config.ServesAlone && errors.Is(r.Decisive(), lb.ErrAlone)
+
+	if isAlone && r.gate.isFenced(&s.Request) && r.config.Shows.BreakFor(stream, s.encoder()) > 0 {
+		r.config.Shows.End(ctx, stream, r.gate.lastOnAir(stream))
+	}
 }
 
 // confirmShowStart repeats the checks of a new encoder before it reaches its origin, because it may have waited for seconds.

@@ -179,3 +179,38 @@ func TestShowOfTheOtherSideIsNotServed(t *testing.T) {
 		requireErr(t, "a guest, with all members", err, nil)
 	})
 }
+
+// With a break, that peer would let the encoder continue.
+func TestEndOfAShowFailsWhileAPeerMayWorkAlone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := startSide(t)
+		p.newEncoderKey(t)
+		requireErr(t, "the show", p.perform(t), nil)
+
+		_, _, err := p.router.EndShow(t.Context(), stream)
+		requireErr(t, "with a member missing", err, proxy.ErrUnknownShow)
+
+		p.removeOtherMember()
+		_, _, err = p.router.EndShow(t.Context(), stream)
+		requireErr(t, "with all members", err, nil)
+	})
+}
+
+func TestBreakHoldsForAnEncoderThatComesFromALostPeer(t *testing.T) {
+	for away, continues := range map[time.Duration]bool{30 * time.Second: true, 90 * time.Second: false} {
+		synctest.Test(t, func(t *testing.T) {
+			p := startSide(t)
+			p.shows.SetBreak(time.Minute)
+			p.worksAlone.Store(true)
+
+			p.newPerformer(t)
+			first := p.shows.Latest(stream).ID
+
+			time.Sleep(away)
+			_, err := p.open(t, true)
+			if got := p.shows.Latest(stream).ID; err != nil || (got == first) != continues {
+				t.Errorf("after %v: %v, and the show %s follows %s", away, err, got, first)
+			}
+		})
+	}
+}

@@ -3,6 +3,7 @@ package routing_test
 import (
 	"context"
 	"log/slog"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 
@@ -18,6 +19,21 @@ type undecidedStore struct{ lb.Store }
 func (undecidedStore) Tables() lb.Tables { return fsm.NewTables() }
 
 func (undecidedStore) WriteItems(context.Context, ...lb.ItemWrite) error { return lb.ErrUndecided }
+
+// flakyStore takes no row while it is down.
+type flakyStore struct {
+	lb.Store
+
+	isDown atomic.Bool
+}
+
+func (s *flakyStore) WriteItems(ctx context.Context, writes ...lb.ItemWrite) error {
+	if s.isDown.Load() {
+		return lb.ErrUndecided
+	}
+
+	return s.Store.WriteItems(ctx, writes...)
+}
 
 type allGuarded struct{}
 

@@ -60,13 +60,21 @@ func (r *Router) awaitLog(ctx context.Context) bool {
 	return true
 }
 
-// raiseFence lets only the shows pass whose encoder is at a peer that answers. fenceJob takes it down again.
+// raiseFence lets only the shows pass whose encoder is at another peer that answers. fenceJob takes it down again.
+//
+// This peer's own encoders prove nothing, because they may have left long ago. So they must connect again.
 func (r *Router) raiseFence(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, fenceTimeout)
 	defer cancel()
 
+	for _, e := range r.All() {
+		if e.Request.Publish && !isOfChannel(&e.Request) && r.config.Shows.IsGuarded(e.Request.Stream) {
+			r.End(e.ID, errFenced)
+		}
+	}
+
 	next := &showFence{}
-	r.askForShows(ctx, next)
+	r.askPeersForShows(ctx, r.config.Group.Others(), next)
 	r.gate.noteSightings(next)
 	r.gate.fence.Store(next)
 

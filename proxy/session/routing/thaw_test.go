@@ -51,6 +51,27 @@ func TestReviewAfterAFreezeWaitsForTheGuestsOfAPastShow(t *testing.T) {
 	}
 }
 
+// The end of its connection may wait in a socket, beside the next show.
+func TestOwnEncoderProvesNoShowAfterAFreeze(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := startCutOffPeer(t, routing.Config{})
+		encoder, err := p.open(t, true)
+		requireErr(t, "the encoder", err, nil)
+		encoder.Count(1, 0)
+
+		guest, err := p.open(t, false)
+		requireErr(t, "the guest", err, nil)
+
+		p.hasLostLog.Store(true)
+		p.publisher.Store(nil)
+		p.router.ReviewAfterFreeze(t.Context())
+		requireErr(t, "the guest", context.Cause(guest.Context()), proxy.ErrUnknownShow)
+
+		_, err = p.open(t, false) // while the encoder's session is still closing
+		requireErr(t, "its reconnect", err, proxy.ErrUnknownShow)
+	})
+}
+
 // After a freeze, a member may first have to find the leader again.
 func TestGuestStaysIfTheLogReturnsDuringTheReview(t *testing.T) {
 	p := newCutOffPeer(t, routing.Config{})

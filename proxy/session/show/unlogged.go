@@ -72,11 +72,27 @@ func (r *Register) saveUnlogged(ctx context.Context) error {
 	return err
 }
 
-// LogJob brings those shows into the log, also after their encoders have left.
+// unloggedRows returns the rows of those shows, and of each [Register.Close] that the log has not taken.
+func (r *Register) unloggedRows() (rows []row) {
+	for _, id := range r.Unlogged() {
+		rows = append(rows, id.row())
+	}
+
+	for pending := range r.pending.Range {
+		key, _ := pending.(string)
+		if of, isState := strings.CutSuffix(key, stateSuffix); isState && r.stateOf(of).phase == closed {
+			rows = append(rows, row{Key: key, Value: r.get(key)})
+		}
+	}
+
+	return rows
+}
+
+// LogJob brings those rows into the log, also after their encoders have left.
 func (r *Register) LogJob() jobs.Job {
 	write := func(ctx context.Context) {
-		for _, id := range r.Unlogged() {
-			err := r.replace(ctx, id.row())
+		for _, next := range r.unloggedRows() {
+			err := r.replace(ctx, next)
 			if err != nil { // the next pass tries again
 				return
 			}
