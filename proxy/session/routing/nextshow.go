@@ -68,7 +68,7 @@ func (r *Router) noteMissedBreak(ctx context.Context, s *session) {
 	stream := s.Request.Stream
 	isAlone := r.config.ServesAlone && errors.Is(r.Decisive(), lb.ErrAlone)
 
-	if isAlone && r.gate.isFenced(&s.Request) && r.config.Shows.BreakFor(stream, s.encoder()) > 0 {
+	if isAlone && r.gate.fence.Load() != nil && r.config.Shows.BreakFor(stream, s.encoder()) > 0 {
 		r.config.Shows.End(ctx, stream, r.gate.lastOnAir(stream))
 	}
 }
