@@ -193,7 +193,7 @@ func (g *Guard) IsOnlyPublisher(stream lb.Stream, grant proxy.Grant) bool {
 		return false
 	}
 
-	if g.Keys().HasRevoked(owner, true, time.Now().Add(-longestAbsence)) {
+	if g.Keys().RevokedSince(owner, true, time.Now().Add(-longestAbsence)) {
 		return false
 	}
 

@@ -253,7 +253,6 @@ func (g *gate) isFenced(req *proxy.Request) bool {
 // stops reports whether a fence does not let the latest show of a stream pass.
 func (g *gate) stops(f *showFence, stream lb.Stream) bool {
 	id := g.showOf(stream).ID
-	placement, _, _ := g.balancer().Lookup(stream)
 
 	// A stream that the leader has found at its origin may have a show at a peer that works alone.
 	mayHaveUnknownShow := g.servesAlone && f.contactSince.IsZero() && g.shows.IsGuarded(stream)
@@ -264,6 +263,7 @@ func (g *gate) stops(f *showFence, stream lb.Stream) bool {
 		return f.contactSince.Sub(f.lastSaw(id)) > fenceDelay
 	}
 
+	placement, _, _ := g.balancer().Lookup(stream)
 	awaitsViewer := g.channels.IsOnDemand(stream) && !placement.Publishing
 
 	return !awaitsViewer && !f.shows[id] && !f.feeds[feed{placement.Origin, stream}]

@@ -254,22 +254,6 @@ func (k Keys) IDsOf(stream lb.Stream, publish bool, limit int) (ids []string) {
 	return ids
 }
 
-// HasRevoked reports whether a key of a canonical stream's direction was revoked after some time, at most a week ago.
-func (k Keys) HasRevoked(stream lb.Stream, publish bool, after time.Time) bool {
-	tables, ok := k.tables()
-	if !ok {
-		return false
-	}
-
-	for tombstone := range tables.ScanDeleted(indexTable, indexOf(stream, publish, "")) {
-		if tombstone.Written().After(after) {
-			return true
-		}
-	}
-
-	return false
-}
-
 // Query selects a page of keys.
 type Query struct {
 	Stream       lb.Stream // canonical; zero: all streams with the prefix
