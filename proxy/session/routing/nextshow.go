@@ -63,12 +63,21 @@ func (r *Router) awaitShowStart(ctx context.Context, s *session) (mayBegin bool,
 	return true, r.awaitUnseenEncoder(ctx, s.Request.Stream, s.hasNoRival())
 }
 
-// noteMissedBreak is for an encoder that comes from a lost peer to one that works alone. No log has reported its absence.
+// noteMissedBreak is for an encoder that is back before the event of its end. A peer that works alone gets no such event
+// for an encoder at a lost peer.
 func (r *Router) noteMissedBreak(ctx context.Context, s *session) {
 	stream := s.Request.Stream
+	if r.config.Shows.BreakFor(stream, s.encoder()) == 0 {
+		return
+	}
+
+	left := r.config.Shows.FeedEnd(stream)
 	isAlone := r.config.ServesAlone && errors.Is(r.Decisive(), lb.ErrAlone)
 
-	if isAlone && r.gate.fence.Load() != nil && r.config.Shows.BreakFor(stream, s.encoder()) > 0 {
+	switch {
+	case !left.IsZero():
+		r.config.Shows.End(ctx, stream, left)
+	case isAlone && r.gate.fence.Load() != nil:
 		r.config.Shows.End(ctx, stream, r.gate.lastOnAir(stream))
 	}
 }

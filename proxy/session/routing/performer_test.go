@@ -214,3 +214,24 @@ func TestBreakHoldsForAnEncoderThatComesFromALostPeer(t *testing.T) {
 		})
 	}
 }
+
+// The router's jobs do not run, as if the event of the encoder's end were late.
+func TestBreakHoldsForAnEncoderThatIsBackAtOnce(t *testing.T) {
+	for away, continues := range map[time.Duration]bool{time.Second: true, 90 * time.Second: false} {
+		synctest.Test(t, func(t *testing.T) {
+			p := newPeerWithoutShows(t, newStore(t), routing.Config{})
+			p.shows.SetBreak(time.Minute)
+			p.publisher.Store(new(""))
+			p.Release(p.lease)
+
+			requireErr(t, "the show", p.perform(t), nil)
+			first := p.shows.Latest(stream).ID
+
+			time.Sleep(away)
+			_, err := p.open(t, true)
+			if got := p.shows.Latest(stream).ID; err != nil || (got == first) != continues {
+				t.Errorf("after %v: %v, and the show %s follows %s", away, err, got, first)
+			}
+		})
+	}
+}

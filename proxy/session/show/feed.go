@@ -134,6 +134,16 @@ func (r *Register) HasOpenFeed(stream lb.Stream) bool {
 	return r.HasShows() && r.feedOf(stream).session != 0
 }
 
+// FeedEnd returns when the feed of the latest show was closed, or zero if no peer has seen that since it last went on air.
+func (r *Register) FeedEnd(stream lb.Stream) time.Time {
+	f := r.feedOf(stream)
+	if f.session != 0 || f.since < r.stateOf(keyOf(stream)).since {
+		return time.Time{}
+	}
+
+	return time.UnixMilli(f.since)
+}
+
 // LastFed returns the last show whose media an origin has taken, or else the latest. It may be empty.
 func (r *Register) LastFed(stream lb.Stream) ID {
 	if !r.HasShows() {
