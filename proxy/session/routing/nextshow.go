@@ -124,8 +124,8 @@ func (s *session) encoder() string {
 	return string(s.Credentials) + s.Grant().KeyID
 }
 
-// hasNoRival reports whether a publisher is the one whom a peer that is cut off may have too: the stream's last. If
-// none is remembered, that is the holder of its only key.
+// hasNoRival reports whether a publisher is the stream's last encoder. If the peers remember no encoder, it reports
+// whether the publisher has the stream's only key. A peer that is cut off would admit no other performer.
 func (s *session) hasNoRival() bool {
 	config := &s.connector.config
 

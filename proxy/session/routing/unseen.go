@@ -19,8 +19,8 @@ import (
 //
 // With Config.ServesAlone, the origin's answer is not enough. Each side of a partition could begin a show at another
 // origin, and a failover or the end of the partition would mix them. So only one performer may begin on any side.
-// The sides must agree who that is. So another performer's show gets no media until each member has heard of it, and a
-// peer that has heard of it no longer admits the last performer on its own.
+// Both sides must choose the same performer. So a new performer waits until each member has saved the new show.
+// From then on, a peer that is cut off refuses the previous performer.
 
 var (
 	errUnseenEncoder = fmt.Errorf("%w: the origin may still have the last encoder, at a peer that is cut off; stop that encoder", proxy.ErrUnknownShow)
