@@ -10,8 +10,8 @@ require (
 	github.com/bluenviron/gortmplib v1.0.7
 	github.com/bluenviron/gortsplib/v5 v5.8.0
 	github.com/bluenviron/mediacommon/v2 v2.11.0
-	github.com/chromedp/cdproto v0.162.10
-	github.com/chromedp/chromedp v0.25.2
+	github.com/chromedp/cdproto v0.162.11
+	github.com/chromedp/chromedp v0.25.3
 	github.com/cpuguy83/go-md2man/v2 v2.0.7
 	github.com/datarhei/gosrt v0.19.0
 	github.com/getkin/kin-openapi v0.154.0
@@ -36,7 +36,7 @@ require (
 	github.com/pion/srtp/v3 v3.1.3
 	github.com/pion/stun/v4 v4.0.1
 	github.com/pion/transport/v5 v5.1.8
-	github.com/pion/webrtc/v4 v4.2.27 // later ones refuse the simulcast layers that an origin offers to an edge unasked
+	github.com/pion/webrtc/v4 v4.2.32
 	github.com/pires/go-proxyproto v0.16.0
 	github.com/prometheus/client_golang v1.25.0
 	github.com/prometheus/common v0.75.0

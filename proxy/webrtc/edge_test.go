@@ -314,6 +314,15 @@ func TestViewersGetOneLayerEach(t *testing.T) {
 	}
 }
 
+func TestSimulcastHasSound(t *testing.T) {
+	t.Parallel()
+	peer := serveEdge(t, rtctest.Start(t, rtctest.Config{Full: true, Layers: []string{"q", "f"}}))
+	rtctest.Publish(t, rtctest.Dial{URL: peer.url + whip})
+
+	viewer := rtctest.Play(t, rtctest.Dial{URL: peer.url + whep, Sound: true})
+	waittest.Eventually(t, "sound and pictures", func() bool { return viewer.HasSound.Load() && len(viewer.Received()) > 0 })
+}
+
 // An RTX packet from an origin built on pion would replace its layer.
 func TestPullOffersNACKWithoutRTX(t *testing.T) {
 	origin := rtctest.Start(t, rtctest.Config{Full: true, Layers: []string{"q", "f"}})

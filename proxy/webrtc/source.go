@@ -137,7 +137,7 @@ func (s *source) play(ctx context.Context, pc *pion.PeerConnection, answer []byt
 		default:
 		}
 	})
-	if err := pc.SetRemoteDescription(pion.SessionDescription{Type: pion.SDPTypeAnswer, SDP: string(answer)}); err != nil {
+	if err := acceptAnswer(ctx, pc, answer); err != nil {
 		return fmt.Errorf("answer of upstream: %w", err)
 	}
 	keyFrames := rate.Sometimes{Interval: keyFrameInterval}

@@ -1,4 +1,4 @@
-// Package sdp rewrites the addresses in session descriptions (RFC 8866) and trickle ICE fragments
+// Package sdp rewrites the addresses and sources in session descriptions (RFC 8866) and trickle ICE fragments
 // (RFC 8840). It edits lines instead of parsing, so that every other byte is preserved.
 package sdp
 
@@ -168,6 +168,29 @@ func WithoutAddresses(b []byte) []byte {
 		}
 	}
 	return out
+}
+
+// WithoutSources removes the lines that name RTP sources (RFC 5576) and simulcast layers (RFC 8851, RFC 8853).
+func WithoutSources(b []byte) []byte {
+	out := make([]byte, 0, len(b))
+	for line := range bytes.Lines(b) {
+		switch name, _, _ := bytes.Cut(line, []byte(":")); string(name) {
+		case "a=ssrc", "a=ssrc-group", "a=rid", "a=simulcast":
+		default:
+			out = append(out, line...)
+		}
+	}
+	return out
+}
+
+// CandidatesOf returns the candidates of all sections, each in the form "candidate:...".
+func CandidatesOf(b []byte) (candidates []string) {
+	for line := range bytes.Lines(b) {
+		if isCandidate(line) {
+			candidates = append(candidates, strings.TrimPrefix(string(trim(line)), "a="))
+		}
+	}
+	return candidates
 }
 
 // discardPort appends an m= line with its port set to 9.

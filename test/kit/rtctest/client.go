@@ -11,6 +11,7 @@ import (
 	"net/url"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -37,6 +38,8 @@ type Dial struct {
 	Packets int
 	// H264 publishes what looks like H.264, the codec that SRS prefers; default: VP8.
 	H264 bool
+	// Sound makes a player ask for audio too.
+	Sound bool
 }
 
 // MediaAt returns a Dial.Answer that redirects media from one loopback host:port to another.
@@ -52,6 +55,7 @@ type Client struct {
 	Reply    Reply  // to the offer
 	Offer    string
 	Answer   string
+	HasSound atomic.Bool // an audio packet has arrived
 
 	dial   Dial
 	cancel context.CancelFunc
@@ -218,11 +222,20 @@ func TryPlay(tb testing.TB, dial Dial) (*Client, error) {
 		return nil, err
 	}
 	tb.Cleanup(c.Close)
-	_, err = c.PC.AddTransceiverFromKind(webrtc.RTPCodecTypeVideo, webrtc.RTPTransceiverInit{Direction: webrtc.RTPTransceiverDirectionRecvonly})
-	if err != nil {
-		return nil, err
+	kinds := []webrtc.RTPCodecType{webrtc.RTPCodecTypeVideo}
+	if dial.Sound {
+		kinds = append(kinds, webrtc.RTPCodecTypeAudio)
+	}
+	for _, kind := range kinds {
+		_, err = c.PC.AddTransceiverFromKind(kind, webrtc.RTPTransceiverInit{Direction: webrtc.RTPTransceiverDirectionRecvonly})
+		if err != nil {
+			return nil, err
+		}
 	}
 	c.PC.OnTrack(func(track *webrtc.TrackRemote, _ *webrtc.RTPReceiver) {
+		if track.Kind() == webrtc.RTPCodecTypeAudio {
+			c.HasSound.Store(true)
+		}
 		for {
 			p, _, err := track.ReadRTP()
 			if err != nil {

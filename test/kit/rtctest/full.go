@@ -151,6 +151,9 @@ func (e *full) addTrack(state *fullSession, kind, mime string) (sender *webrtc.R
 func (state *fullSession) deliver(kind string, p *rtp.Packet) {
 	if kind == "video" && state.layers != nil {
 		state.layers.write(p)
+		if sound := state.tracks["audio"]; sound != nil {
+			_ = sound.WriteRTP(&rtp.Packet{Version: 2, SequenceNumber: p.SequenceNumber, Timestamp: p.Timestamp, Payload: []byte{0}})
+		}
 		return
 	}
 	if track := state.tracks[kind]; track != nil {

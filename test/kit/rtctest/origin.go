@@ -28,7 +28,7 @@ type Config struct {
 
 	// Full makes an origin with full ICE that ignores ice-ufrag and ice-pwd.
 	Full bool
-	// Layers names the simulcast layers, smallest first. It needs Full.
+	// Layers names the simulcast layers, smallest first. It needs Full. Players then get made-up sound too.
 	Layers []string
 	// OwnCredentials ignores ice-ufrag and ice-pwd, like older SRS releases.
 	OwnCredentials bool
