@@ -71,6 +71,26 @@ func privateShows() map[string]mutation {
 			[]string{"srsx/proxy/session/routing", "-run", "^TestShowOfTheOtherSideIsNotServed$"},
 			"a guest: <nil>",
 		},
+		"a private show does not outlast a long standstill": {
+			"proxy/session/routing/grace.go", " && !s.hasStoodStill()", "",
+			[]string{"srsx/proxy/session/routing", "-run", "^TestEncoderHasNoGraceAfterAStandstill$"},
+			"the graces are",
+		},
+		"a private show has no break from a peer's waking": {
+			"proxy/session/routing/standstill.go", "isRecent && began.Before(missedAt)", "isRecent && began.IsZero()",
+			[]string{"srsx/proxy/session/routing", "-run", "^TestStandstillCountsAsACrash$"},
+			"longer than a break",
+		},
+		"a private show is not continued by an encoder that has waited through a standstill": {
+			"proxy/session/routing/nextshow.go", "r.mayHaveSleptThroughEnd(ctx, stream)", "false",
+			[]string{"srsx/proxy/session/routing", "-run", "^TestEncoderThatWaitsThroughAStandstillBeginsAShow$"},
+			"refused",
+		},
+		"a private show that was given up does not go on": {
+			"proxy/session/routing/nextshow.go", "r.isGivenUp(stream)", "false",
+			[]string{"srsx/proxy/session/routing", "-run", "^TestShowThatThePeersHaveGivenUpDoesNotGoOn$"},
+			"after 1m30s",
+		},
 		"a private show outlasts a day": {
 			"proxy/session/show/rows.go", "> memory/2", "> memory*2",
 			[]string{"srsx/proxy/session/show", "-run", "^TestShowOnAirOutlastsThatDay$"},

@@ -33,6 +33,8 @@ type connector struct {
 	graces   graces
 	warnings rate.Sometimes // that descriptors have run out
 
+	standstills standstills
+
 	snapshots sync.Pool // *recovery.Snapshot; they are large, and each session needs several
 }
 

@@ -31,7 +31,7 @@ type Grace struct {
 }
 
 func (s *session) deservesGrace(err error) (deserves bool) {
-	if s.Request.Publish {
+	if s.Request.Publish && !s.hasStoodStill() {
 		s.look(func(now *recovery.Snapshot) { deserves = now.DeservesGrace(err) })
 	}
 

@@ -2,7 +2,6 @@ package routing
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"strconv"
 	"sync"
@@ -63,22 +62,15 @@ func (r *Router) awaitShowStart(ctx context.Context, s *session) (mayBegin bool,
 	return true, r.awaitUnseenEncoder(ctx, s.Request.Stream, s.hasNoRival())
 }
 
-// noteMissedBreak is for an encoder that is back before the event of its end. A peer that works alone gets no such event
-// for an encoder at a lost peer.
+// noteMissedBreak is for an encoder that is back before the event of its end.
 func (r *Router) noteMissedBreak(ctx context.Context, s *session) {
 	stream := s.Request.Stream
 	if r.config.Shows.BreakFor(stream, s.encoder()) == 0 {
 		return
 	}
 
-	left := r.config.Shows.FeedEnd(stream)
-	isAlone := r.config.ServesAlone && errors.Is(r.Decisive(), lb.ErrAlone)
-
-	switch {
-	case !left.IsZero():
-		r.config.Shows.End(ctx, stream, left)
-	case isAlone && r.gate.fence.Load() != nil:
-		r.config.Shows.End(ctx, stream, r.gate.lastOnAir(stream))
+	if left := r.config.Shows.FeedEnd(stream); !left.IsZero() {
+		r.noteShowEnd(ctx, stream, left)
 	}
 }
 
@@ -110,9 +102,21 @@ func (r *Router) mayBeginShow(ctx context.Context, s *session) bool {
 		return true
 	}
 
+	if s.isNewEncoder() && (r.mayHaveSleptThroughEnd(ctx, stream) || r.isGivenUp(stream)) {
+		return true
+	}
+
 	patience := max(r.config.graceOf(stream), r.config.Shows.BreakFor(stream, s.encoder()))
 
 	return r.mayHaveMissedEnd(stream, patience) || r.gate.hasLostShow(stream, patience)
+}
+
+// isGivenUp reports whether the peers have stopped waiting for the encoder of a show. Its stream can be published
+// again for a moment, when that encoder's peer wakes.
+func (r *Router) isGivenUp(stream lb.Stream) bool {
+	placement, _, _ := r.Balancer().Lookup(stream)
+
+	return !placement.Found() && r.config.Shows.IsBreakOver(stream, r.config.graceOf(stream))
 }
 
 // encoder returns what a publisher must bring to return from a break.

@@ -73,6 +73,9 @@ func (r *route) checkShow() error {
 	if !r.feedsGuardedShow() {
 		return nil
 	}
+	if r.hasStoodStill() {
+		return errStoodStill
+	}
 
 	return r.connector.checkShowOf(r.Request.Stream, r.ownShow())
 }

@@ -180,7 +180,7 @@ func TestShowOfTheOtherSideIsNotServed(t *testing.T) {
 	})
 }
 
-// With a break, that peer would let the encoder continue.
+// That peer would let the encoder continue.
 func TestEndOfAShowFailsWhileAPeerMayWorkAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := startSide(t)
@@ -194,25 +194,6 @@ func TestEndOfAShowFailsWhileAPeerMayWorkAlone(t *testing.T) {
 		_, _, err = p.router.EndShow(t.Context(), stream)
 		requireErr(t, "with all members", err, nil)
 	})
-}
-
-func TestBreakHoldsForAnEncoderThatComesFromALostPeer(t *testing.T) {
-	for away, continues := range map[time.Duration]bool{30 * time.Second: true, 90 * time.Second: false} {
-		synctest.Test(t, func(t *testing.T) {
-			p := startSide(t)
-			p.shows.SetBreak(time.Minute)
-			p.worksAlone.Store(true)
-
-			p.newPerformer(t)
-			first := p.shows.Latest(stream).ID
-
-			time.Sleep(away)
-			_, err := p.open(t, true)
-			if got := p.shows.Latest(stream).ID; err != nil || (got == first) != continues {
-				t.Errorf("after %v: %v, and the show %s follows %s", away, err, got, first)
-			}
-		})
-	}
 }
 
 // The router's jobs do not run, as if the event of the encoder's end were late.

@@ -77,7 +77,7 @@ func New(balancer lb.Balancer, config Config) *Router {
 
 // Run follows the balancer's events and checks origins until ctx ends.
 func (r *Router) Run(ctx context.Context) error {
-	all := []jobs.Job{r.eventJob(), r.monitorJob(), r.revokeJob(), r.showJob()}
+	all := []jobs.Job{r.eventJob(), r.monitorJob(), r.revokeJob(), r.showJob(), r.standstills.job()}
 	if r.config.PublishersAt != nil {
 		all = append(all, r.fenceJob(), r.config.Shows.LogJob())
 	}
@@ -86,6 +86,7 @@ func (r *Router) Run(ctx context.Context) error {
 	}
 
 	jobs.Run(ctx, all...)
+	r.standstills.setAwake(time.Time{}) // sessions may outlast the jobs
 
 	r.moves.flush(ctx, r.config.Log)
 	r.health.Watch(ctx, nil) // closes the connections

@@ -53,6 +53,9 @@ const (
 	renewalMargin = 300 * time.Millisecond
 )
 
+// longStandstill is about the time after which the leader misses a peer, and after which a silent encoder is lost.
+const longStandstill = 10 * time.Second
+
 // The fence of a peer that is out of contact.
 const (
 	fenceInterval = 300 * time.Millisecond

@@ -136,10 +136,11 @@ func (r *Router) hasMediaAt(ctx context.Context, origin lb.Origin, stream lb.Str
 
 // hasSeenEncoder reports whether a peer that answers has an encoder. The origin then decides between the two.
 func (r *Router) hasSeenEncoder(ctx context.Context, stream lb.Stream) bool {
-	if sessions.PublishersAmong(r.OfStream(stream)).Any() {
-		return true
-	}
+	return sessions.PublishersAmong(r.OfStream(stream)).Any() || r.hasEncoderElsewhere(ctx, stream)
+}
 
+// hasEncoderElsewhere takes peerAnswerTime at most.
+func (r *Router) hasEncoderElsewhere(ctx context.Context, stream lb.Stream) bool {
 	ctx, cancel := context.WithTimeout(ctx, peerAnswerTime)
 	defer cancel()
 

@@ -95,6 +95,17 @@ func (r *Register) BreakFor(stream lb.Stream, encoder string) time.Duration {
 	return time.Duration(r.longestBreak.Load())
 }
 
+// IsBreakOver reports whether a show has been without its encoder for longer than a break, and longer than atLeast.
+func (r *Register) IsBreakOver(stream lb.Stream, atLeast time.Duration) bool {
+	if !r.HasShows() {
+		return false
+	}
+
+	s := r.stateOf(keyOf(stream))
+
+	return s.phase == inBreak && s.age() > max(atLeast, time.Duration(r.longestBreak.Load()))
+}
+
 // noteBreak notes that a guarded stream has lost its publisher. Each peer calls it, and one of their writes succeeds.
 func (r *Register) noteBreak(ctx context.Context, key string, at time.Time) {
 	s := r.stateOf(key)
