@@ -46,30 +46,15 @@ func privateShows() map[string]mutation {
 			[]string{"srsx/proxy/session/routing", "-run", "^TestConnectedEncoderEndsWithItsShow$"},
 			"after its acceptance",
 		},
-		"a private show has one performer on both sides of a partition": {
-			"proxy/session/routing/unseen.go", "r.config.ServesAlone && s.feedsGuardedShow()", "false",
-			[]string{"srsx/proxy/session/routing", "-run", "^TestOnlyOnePerformerCanBeginOnEitherSide$"},
-			"without a stream key: <nil>",
+		"a private show does not begin at a peer that works alone": {
+			"proxy/session/routing/fence.go", "r.config.ServesAlone && r.config.Shows.IsGuarded(stream)", "false",
+			[]string{"srsx/proxy/session/routing", "-run", "^TestPeerThatWorksAloneTakesNoGuardedEncoder$"},
+			"the first show",
 		},
-		"a replaced key brings no second performer": {
-			"proxy/session/access/streamkeys.go", "time.Now().Add(-longestAbsence)", "time.Now().Add(longestAbsence)",
-			[]string{"srsx/proxy/session/routing", "-run", "^TestReplacedKeyBringsNoSecondPerformer$"},
-			"the new key: <nil>",
-		},
-		"a change of performers needs each member": {
-			"proxy/session/show/rows.go", "1+len(replies)+len(gaps.TooOld)", "1+len(replies)+len(gaps.All())",
-			[]string{"srsx/proxy/session/routing", "-run", "^TestNewPerformerIsRefusedIfAMemberMissesTheShow$"},
-			"the encoder: <nil>",
-		},
-		"the last performer gives way to a show that it has heard of": {
-			"proxy/session/show/feed.go", "return s.encoder != encoder", "return false",
-			[]string{"srsx/proxy/session/routing", "-run", "^TestLastPerformerIsRefusedOnceAnotherShowHasBegun$"},
-			"the next show: <nil>",
-		},
-		"the leader serves no show of a peer that works alone": {
-			"proxy/session/routing/fence.go", "r.config.ServesAlone && r.GuardsPlaying()", "false",
-			[]string{"srsx/proxy/session/routing", "-run", "^TestShowOfTheOtherSideIsNotServed$"},
-			"a guest: <nil>",
+		"a private show of an unknown encoder is not continued": {
+			"proxy/session/routing/takeover.go", "r.config.Shows.HasUnknownEncoder(s.Request.Stream)", "false",
+			[]string{"srsx/proxy/session/routing", "-run", "^TestNoEncoderContinuesTheShowOfAnUnknownOne$"},
+			"follows",
 		},
 		"a private show does not outlast a long standstill": {
 			"proxy/session/routing/grace.go", " && !s.hasStoodStill()", "",

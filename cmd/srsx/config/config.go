@@ -79,7 +79,7 @@ type Config struct {
 	RegisterAuthType    string `env:"PROXY_HTTP_API_AUTH_TYPE" reload:"true" help:"type of that token; must be bearer"`
 	RegisterAuthToken   string `env:"PROXY_HTTP_API_AUTH_TOKEN" as:"srs-secret" reload:"true" help:"that token; origins send it as a bearer token or in the registration path"`
 
-	ServeAlone     bool          `flag:"serve-alone" env:"PROXY_SERVE_ALONE" default:"false" help:"without a majority, or without Redis, still serve this peer's encoders and their viewers; for two hosts; set it on all peers"`
+	ServeAlone     bool          `flag:"serve-alone" env:"PROXY_SERVE_ALONE" default:"false" help:"without a majority, or without Redis, still serve this peer's encoders and their viewers, but begin no guarded show; for two hosts; set it on all peers"`
 	ReadyGrace     time.Duration `flag:"ready-grace" env:"PROXY_READY_GRACE" default:"15s" help:"time without a majority, or without Redis, before /readyz fails; 0: never"`
 	OriginTTL      time.Duration `flag:"origin-ttl" env:"PROXY_ORIGIN_SERVER_TTL" default:"30s" as:"timeout" help:"time without a heartbeat before an origin is probed; it is down if the probe fails"`
 	PlaceTimeout   time.Duration `flag:"place-timeout" env:"PROXY_PLACE_TIMEOUT" default:"5s" as:"timeout" help:"how long a stream waits for an origin, when it is new or has lost its own"`

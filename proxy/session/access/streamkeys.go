@@ -183,25 +183,6 @@ func (g *Guard) RevokedWithin(stream lb.Stream, age time.Duration) bool {
 	return locked && g.Keys().RevokedSince(owner, false, since)
 }
 
-// IsOnlyPublisher reports whether a grant is for the one stream key that can publish a stream. No key or secret of a
-// rule may open that stream either. Nor may a revoked key, at a member that has missed its revocation.
-func (g *Guard) IsOnlyPublisher(stream lb.Stream, grant proxy.Grant) bool {
-	const longestAbsence = 72 * time.Hour // of a member
-
-	owner, isLocked := g.Keys().Lock(identify.Canonical(stream), true)
-	if !isLocked || !slices.Equal(g.Keys().IDsOf(owner, true, 2), []string{grant.KeyID}) {
-		return false
-	}
-
-	if g.Keys().RevokedSince(owner, true, time.Now().Add(-longestAbsence)) {
-		return false
-	}
-
-	admitsOthers := func(r *rule) bool { return len(r.Keys)+len(r.Secrets) > 0 }
-
-	return g.policy.Load().of(true).find(owner, admitsOthers) == nil
-}
-
 // RefusesAll reports whether the rules admit no client to a stream, not even one with a stream key.
 func (g *Guard) RefusesAll(stream lb.Stream, publish bool) bool {
 	list := g.policy.Load().of(publish)

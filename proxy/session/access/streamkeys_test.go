@@ -36,42 +36,6 @@ func toPublish(name string) streamkey.Key {
 	return streamkey.Key{Stream: play(name).Stream, Publish: true}
 }
 
-func TestOnlyPublisherIsTheOneKeyThatCanOpenAStream(t *testing.T) {
-	issuer := newIssuer(t)
-	cam := "live/cam" + issue(t, issuer, toPublish("live/cam"))
-	shared := "live/shared" + issue(t, issuer, toPublish("live/shared"))
-	issue(t, issuer, toPublish("live/shared"))
-
-	replaced := "live/replaced" + issue(t, issuer, toPublish("live/replaced"))
-	old, _, _, _ := issuer.Create(t.Context(), toPublish("live/replaced"))
-	if _, err := issuer.Revoke(t.Context(), old.ID); err != nil {
-		t.Fatal(err)
-	}
-
-	for name, test := range map[string]struct {
-		rules   []access.Rule
-		address string
-		want    bool
-	}{
-		"the only key":             {nil, cam, true},
-		"a rule for stream keys":   {[]access.Rule{{NeedsKey: true}}, cam, true},
-		"another stream's secret":  {[]access.Rule{{Match: match("paid/*"), Secrets: []string{"s"}}, {}}, cam, true},
-		"one of two keys":          {nil, shared, false},
-		"another was just revoked": {nil, replaced, false},
-		"a stream without keys":    {nil, "live/open", false},
-		"a rule has a key too":     {[]access.Rule{{Keys: []string{"k"}}}, cam, false},
-		"another network may sign": {[]access.Rule{{From: from("10.0.0.0/8"), Secrets: []string{"s"}}, {}}, cam, false},
-	} {
-		g := access.New(access.Config{Publish: test.rules}, access.Peers{StreamKeys: issuer.Keys})
-		request := play(test.address, publishing)
-
-		grant, err := g.Check(request)
-		if got := g.IsOnlyPublisher(request.Stream, grant); err != nil || got != test.want {
-			t.Errorf("%s: %t, %v; want %t", name, got, err, test.want)
-		}
-	}
-}
-
 func TestStreamKeysAndRulesCombine(t *testing.T) {
 	issuer := newIssuer(t)
 	cam := issue(t, issuer, toPublish("live/cam"))

@@ -29,7 +29,6 @@ type gate struct {
 	hold                 Hold
 	channels             Channels
 	balancer             func() lb.Balancer
-	servesAlone          bool                      // see [Config.ServesAlone]
 	fence                atomic.Pointer[showFence] // usually nil
 	outage               atomic.Pointer[showFence] // see outage.go; usually nil
 }

@@ -10,10 +10,9 @@ import (
 	"srsx/lb"
 	"srsx/lb/jobs"
 	"srsx/proxy"
-	"srsx/proxy/session/sessions"
 )
 
-// A peer that works alone may miss a lock, a rule, or the end of a show; see [lb.ErrAlone].
+// A peer that works alone may miss a lock or a rule; see [lb.ErrAlone]. It begins no guarded show; see fence.go.
 
 const (
 	// watchInterval is less than the shortest time alone.
@@ -37,7 +36,6 @@ func (r *Router) rejoinJob() jobs.Job {
 		if first.IsZero() && errors.Is(err, lb.ErrAlone) {
 			first = time.Now()
 			rulesChanged = r.config.Access.WatchRules()
-			r.aloneSince.Store(new(first))
 		}
 
 		if err != nil || first.IsZero() {
@@ -48,7 +46,6 @@ func (r *Router) rejoinJob() jobs.Job {
 		r.recheckSince(first.Add(-noticeTime), rulesChanged) //nolint:contextcheck // it waits a second at most
 		if time.Since(last) > settleTime {
 			first = time.Time{}
-			r.aloneSince.Store(nil)
 		}
 	}
 
@@ -87,29 +84,4 @@ func (r *Router) recheckSince(start time.Time, rulesChanged func() bool) {
 			r.End(e.ID, err)
 		}
 	}
-}
-
-// mayHaveMissedEnd reports whether only an old log says that a stream is published. Its next encoder begins a new show.
-func (r *Router) mayHaveMissedEnd(stream lb.Stream, patience time.Duration) bool {
-	since := r.aloneSince.Load()
-
-	return since != nil && time.Since(*since) > patience && errors.Is(r.Decisive(), lb.ErrAlone) && !r.hasEncoder(stream)
-}
-
-// hasEncoder reports whether the publisher of a stream is at this peer, or has its grace here.
-func (r *Router) hasEncoder(stream lb.Stream) bool {
-	r.graces.mu.Lock()
-	hasGrace := r.graces.byStream[stream] != nil
-	r.graces.mu.Unlock()
-
-	return hasGrace || sessions.PublishersAmong(r.OfStream(stream)).Any()
-}
-
-// leavesItsShow reports whether a guest of a show that began alone would follow next to another peer's encoder. Both sides
-// of a partition may have begun a show, and the log keeps only one identity for them.
-func (s *session) leavesItsShow(next *lb.Lease) bool {
-	old, _ := s.Lease()
-	isGuest := !s.Request.Publish && s.Permit().Show() != ""
-
-	return isGuest && old.Placement.Alone && next.Origin.ID != old.Origin.ID && !s.router.hasEncoder(s.Request.Stream)
 }

@@ -2,7 +2,6 @@ package routing_test
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"net/netip"
 	"sync/atomic"
@@ -114,42 +113,6 @@ func TestAddressThatExpiresAloneKeepsItsSession(t *testing.T) {
 
 		if err := context.Cause(viewer.Context()); err != nil {
 			t.Error(err)
-		}
-	})
-}
-
-func TestEncoderAloneContinuesOnlyAShowOfItsPeer(t *testing.T) {
-	withLonePeer(t, func(t *testing.T, p *lonePeer) { //nolint:thelper // it is the test
-		earlier := p.shows.Begin(t.Context(), stream, "")
-		if _, err := p.Acquire(t.Context(), lb.Want{Stream: stream, Protocol: lb.RTMP, Publish: true}); err != nil { // as a lost peer has
-			t.Fatal(err)
-		}
-
-		p.connect(t, proxy.Request{Publish: true})
-		begun := p.shows.Latest(stream).ID
-		p.connect(t, proxy.Request{Publish: true})
-
-		if last := p.shows.Latest(stream).ID; !earlier.Precedes(begun) || last != begun {
-			t.Errorf("shows = %s, %s, %s; want a new one for the first encoder only", earlier, begun, last)
-		}
-	})
-}
-
-func TestGuestOfAShowAloneDoesNotFollowToAnother(t *testing.T) {
-	withLonePeer(t, func(t *testing.T, p *lonePeer) { //nolint:thelper // it is the test
-		encoder := p.connect(t, proxy.Request{Publish: true})
-		guest := p.connect(t, proxy.Request{Query: "key=kept"})
-		from := guest.Origin()
-
-		p.isBack.Store(true)
-		encoder.End(nil)
-		if err := p.Move(t.Context(), stream, map[lb.OriginID]lb.OriginID{"x": "y", "y": "x"}[from.ID]); err != nil {
-			t.Fatal(err)
-		}
-		synctest.Wait()
-
-		if err := guest.Recover(t.Context(), from, proxy.ErrOriginLost); !errors.Is(err, proxy.ErrNextShow) {
-			t.Errorf("Recover = %v; want %v", err, proxy.ErrNextShow)
 		}
 	})
 }

@@ -70,7 +70,7 @@ type Config struct {
 	HasMediaAt func(ctx context.Context, origin lb.Origin, stream lb.Stream) bool
 	// IsLogSilent, if set, tells of a lost log sooner than the balancer does.
 	IsLogSilent func() bool
-	// ServesAlone means that the balancer may report [lb.ErrAlone].
+	// ServesAlone means that the balancer may report [lb.ErrAlone]. Guarded shows still need the log.
 	ServesAlone bool
 	// WaitsForUpstream makes pulls wait while no upstream answers; see recovery.CutOff.
 	WaitsForUpstream bool

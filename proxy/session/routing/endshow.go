@@ -15,9 +15,6 @@ import (
 
 const callEndShow = group.Call[lb.Stream, bool](group.EndShow)
 
-var errEndIsUnheard = fmt.Errorf("%w: the show has ended here, but a missing peer may work alone and continue it; "+
-	"if that peer runs, end the show there too", proxy.ErrUnknownShow)
-
 // EndShow ends the show of a stream now, and disconnects its encoder. Whichever comes next begins a new show. The error
 // is that of the log, or says that the encoder is out of reach. The peers that this one reaches have ended the show even then.
 func (r *Router) EndShow(ctx context.Context, stream lb.Stream) (hadEncoder bool, gaps group.Gaps, err error) {
@@ -42,10 +39,6 @@ func (r *Router) EndShow(ctx context.Context, stream lb.Stream) (hadEncoder bool
 
 	if err == nil && (len(gaps.Silent) > 0 || r.mayHaveCutOffPeer(stream)) {
 		err = r.awaitEndElsewhere(ctx, stream)
-	}
-
-	if err == nil && r.config.ServesAlone && r.config.Shows.IsGuarded(stream) && len(replies) < len(r.config.Group.Names()) {
-		err = errEndIsUnheard
 	}
 
 	return hadEncoder, gaps, err

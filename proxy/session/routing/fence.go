@@ -23,7 +23,7 @@ import (
 //   - a peer that it reaches has the encoder, or
 //   - the origin has the publisher that it had when the contact was lost; see witness.go.
 //
-// Only a majority begins shows, so only the other side needs a fence. With Config.ServesAlone, both do.
+// Only a majority begins shows, so only the other side needs a fence. That holds with Config.ServesAlone too.
 
 const callShowsOnAir = group.Call[group.Nothing, showsOnAir](group.ShowsOnAir)
 
@@ -55,11 +55,10 @@ func (f *showFence) lastSaw(id show.ID) time.Time {
 
 // fenceKeeper is the state of fenceJob.
 type fenceKeeper struct {
-	router       *Router
-	witness      witness
-	wasInContact bool
-	decidedAt    time.Time // when the log last worked
-	dueAt        time.Time // from then on, a lack of contact ends sessions
+	router    *Router
+	witness   witness
+	decidedAt time.Time // when the log last worked
+	dueAt     time.Time // from then on, a lack of contact ends sessions
 }
 
 // fenceJob puts the fence up and takes it down. A peer starts with one, since it may have missed any show.
@@ -88,7 +87,6 @@ func (k *fenceKeeper) review(ctx context.Context) {
 		return
 	}
 
-	k.wasInContact = isInContact
 	if isInContact {
 		r.reviewOutage(ctx)
 		k.dueAt = time.Now().Add(fenceDelay)
@@ -114,16 +112,13 @@ func (k *fenceKeeper) look(ctx context.Context, next *showFence) (isInContact bo
 	r := k.router
 
 	isDecisive := r.isLogWorking()
-	mayMissFirstShow := r.config.ServesAlone && r.GuardsPlaying()
-	if !r.config.Shows.HasShows() && !mayMissFirstShow { // a peer that starts may not have read them yet
+	if !r.config.Shows.HasShows() { // a peer that starts may not have read them yet
 		return isDecisive
 	}
 
 	hasLog := isDecisive && (r.gate.fence.Load() == nil || jobs.Attempt(ctx, fenceDelay, r.config.Group.Barrier) == nil)
 	if hasLog {
 		k.decidedAt = time.Now()
-	}
-	if hasLog && !r.config.ServesAlone {
 		return true
 	}
 
@@ -133,14 +128,12 @@ func (k *fenceKeeper) look(ctx context.Context, next *showFence) (isInContact bo
 	var listing sync.WaitGroup
 	defer listing.Wait()
 
-	if !hasLog || !k.wasInContact {
-		listing.Go(func() { next.feeds = k.witness.look(ctx, r.Balancer().Origins(), r.config.PublishersAt, k.dueAt) })
-	}
+	listing.Go(func() { next.feeds = k.witness.look(ctx, r.Balancer().Origins(), r.config.PublishersAt, k.dueAt) })
 
 	reached := r.askForShows(ctx, next)
 	members := len(r.config.Group.Names())
-	isElecting := !r.config.ServesAlone && 2*reached > members && time.Since(k.decidedAt) < noticeTime
-	hasMissedNothing := hasLog || r.gate.fence.Load() == nil || members == 1
+	isElecting := 2*reached > members && time.Since(k.decidedAt) < noticeTime
+	hasMissedNothing := r.gate.fence.Load() == nil || members == 1
 
 	return hasMissedNothing && (reached >= members || isElecting)
 }
@@ -193,7 +186,7 @@ func (r *Router) answerShowsOnAir(group.Nothing) showsOnAir {
 
 	for _, e := range r.All() {
 		s, isOwn := e.Owner.(*session)
-		hasLostOrigin := isOwn && !isInContact && !r.config.ServesAlone && s.confirming.Load() > 0
+		hasLostOrigin := isOwn && !isInContact && s.confirming.Load() > 0
 		hasEnded := !isInContact && isEnding(e)
 
 		if e.Request.Publish && !hasLostOrigin && !hasEnded && e.Bytes() > 0 && checkEncoder(e) == nil { // without bytes, the origin may yet refuse it
@@ -253,10 +246,7 @@ func (g *gate) isFenced(req *proxy.Request) bool {
 // stops reports whether a fence does not let the latest show of a stream pass.
 func (g *gate) stops(f *showFence, stream lb.Stream) bool {
 	id := g.showOf(stream).ID
-
-	// A stream that the leader has found at its origin may have a show at a peer that works alone.
-	mayHaveUnknownShow := g.servesAlone && f.contactSince.IsZero() && g.shows.IsGuarded(stream)
-	if id == "" && !mayHaveUnknownShow {
+	if id == "" {
 		return false
 	}
 	if !f.contactSince.IsZero() {
@@ -323,14 +313,19 @@ func (g *gate) checkPassage(req *proxy.Request) error {
 
 // awaitMajority keeps a guarded show from beginning where the majority, which has no fence, would not hear of it.
 func (r *Router) awaitMajority(ctx context.Context, stream lb.Stream) error {
-	if r.config.ServesAlone || r.config.PublishersAt == nil || r.gate.showOf(stream).ID == "" {
+	wouldBeginAlone := r.config.ServesAlone && r.config.Shows.IsGuarded(stream) // otherwise a new stream gets no origin
+	if r.config.PublishersAt == nil || (r.gate.showOf(stream).ID == "" && !wouldBeginAlone) {
 		return nil
 	}
 
 	for {
 		err := r.Decisive()
-		if err == nil || !jobs.Sleep(ctx, watchInterval) {
-			return err
+		if err == nil {
+			return nil
+		}
+
+		if !jobs.Sleep(ctx, watchInterval) {
+			return fmt.Errorf("%w; a guarded show needs the majority or Redis to begin", err)
 		}
 	}
 }

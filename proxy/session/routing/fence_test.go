@@ -48,7 +48,7 @@ type cutOffPeer struct {
 
 func (p *cutOffPeer) Decisive() error {
 	if p.worksAlone.Load() {
-		return lb.ErrAlone
+		return errors.Join(lb.ErrUndecided, lb.ErrAlone)
 	}
 	if p.hasLostLog.Load() {
 		return lb.ErrUndecided
@@ -201,41 +201,18 @@ func TestCutOffPeerServesOnlyTheShowThatItKnows(t *testing.T) {
 	}
 }
 
-func TestLeaderHasAFenceIfTheOtherMayWorkAlone(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		p := startCutOffPeer(t, routing.Config{ServesAlone: true})
-		p.newPerformer(t)
-		if _, err := p.open(t, false); !errors.Is(err, lb.ErrUndecided) {
-			t.Errorf("a viewer of an unknown publisher gets %v", err)
-		}
-
-		if _, err := p.open(t, true); !errors.Is(err, lb.ErrUndecided) {
-			t.Errorf("an encoder that would take that one's place gets %v", err)
-		}
-
-		time.AfterFunc(2*time.Second, func() { p.publisher.Store(new("")) })
-		began := time.Now()
-		encoder, err := p.open(t, true)
-		if err != nil || time.Since(began) < 5*time.Second {
-			t.Fatalf("the next encoder gets %v after %v; want it to wait for the end of the last, and then for the other fence", err, time.Since(began))
-		}
-
-		encoder.Count(1, 0)
-		if _, err := p.open(t, false); err != nil {
-			t.Errorf("a viewer of this peer's own encoder gets %v", err)
-		}
-	})
-}
-
 // The other side lets the next encoder wait for less than a grace.
 func TestGraceGivesNoPassageThroughAFence(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := startCutOffPeer(t, routing.Config{ServesAlone: true, PublisherGrace: time.Minute})
+		p := startCutOffPeer(t, routing.Config{PublisherGrace: time.Minute})
 		p.newPerformer(t)
 		p.publisher.Store(new(""))
 
 		encoder, _ := p.open(t, true)
 		encoder.Count(1, 0)
+		p.hasLostLog.Store(true)
+		time.Sleep(10 * time.Second)
+
 		guest, err := p.open(t, false)
 		if err != nil {
 			t.Fatal(err)
@@ -266,29 +243,6 @@ func TestGuestThatHasWaitedMeetsTheFenceAgain(t *testing.T) {
 		_, err = p.open(t, false)
 		requireErr(t, "the guest", err, proxy.ErrUnknownShow)
 	})
-}
-
-func TestBreakHoldsBehindAFence(t *testing.T) {
-	for away, continues := range map[time.Duration]bool{30 * time.Second: true, 90 * time.Second: false} {
-		synctest.Test(t, func(t *testing.T) {
-			p := startCutOffPeer(t, routing.Config{ServesAlone: true})
-			p.newPerformer(t)
-			p.shows.SetBreak(time.Minute)
-			p.publisher.Store(new(""))
-
-			encoder, _ := p.open(t, true)
-			encoder.Count(1, 0)
-			first := p.shows.Latest(stream).ID
-			time.Sleep(time.Second)
-			encoder.End(nil)
-
-			time.Sleep(away)
-			_, err := p.open(t, true)
-			if got := p.shows.Latest(stream).ID; err != nil || (got == first) != continues {
-				t.Errorf("after %v: %v, and the show %s follows %s", away, err, got, first)
-			}
-		})
-	}
 }
 
 func TestEndOfAShowReachesTheLogLater(t *testing.T) {
@@ -330,7 +284,9 @@ func TestShowWithoutTheLogOutlastsARestart(t *testing.T) {
 		begun := start(undecidedStore{}).Begin(t.Context(), stream, "anna")
 
 		restarted := start(undecidedStore{})
-		if restarted.MayBeOfAnother(stream, "anna") || !restarted.MayBeOfAnother(stream, "bella") {
+		annaIsOther, _ := restarted.HasOtherEncoder(stream, "anna")
+		bellaIsOther, _ := restarted.HasOtherEncoder(stream, "bella")
+		if annaIsOther || !bellaIsOther {
 			t.Error("a restart has lost whose show it is")
 		}
 

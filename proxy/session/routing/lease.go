@@ -38,13 +38,6 @@ func (s *session) acquireAvoiding(ctx context.Context, failed ...lb.OriginID) er
 		return err
 	}
 
-	if s.leavesItsShow(&lease) {
-		s.connector.Balancer().Release(lease)
-		s.Cancel(proxy.ErrNextShow)
-
-		return proxy.ErrNextShow
-	}
-
 	s.swapLease(lease)
 	s.arriveAt(ctx, lease.Origin)
 

@@ -52,14 +52,9 @@ func (r *Router) awaitShowStart(ctx context.Context, s *session) (mayBegin bool,
 		return true, err
 	}
 
-	err = r.checkOtherSide(ctx, s)
-	if err != nil {
-		return true, err
-	}
-
 	r.noteMissedBreak(context.WithoutCancel(ctx), s)
 
-	return true, r.awaitUnseenEncoder(ctx, s.Request.Stream, s.hasNoRival())
+	return true, r.awaitUnseenEncoder(ctx, s.Request.Stream, s.isLastEncoder())
 }
 
 // noteMissedBreak is for an encoder that is back before the event of its end.
@@ -78,11 +73,7 @@ func (r *Router) noteMissedBreak(ctx context.Context, s *session) {
 // The stream may have had no origin before, or one that was down.
 func (r *Router) confirmShowStart(ctx context.Context, s *session) error {
 	if s.foundNoShow {
-		if err := r.checkUnseenEncoder(ctx, s.Request.Stream, s.hasNoRival()); err != nil {
-			return err
-		}
-
-		if err := r.checkOtherSide(ctx, s); err != nil {
+		if err := r.checkUnseenEncoder(ctx, s.Request.Stream, s.isLastEncoder()); err != nil {
 			return err
 		}
 	}
@@ -108,7 +99,7 @@ func (r *Router) mayBeginShow(ctx context.Context, s *session) bool {
 
 	patience := max(r.config.graceOf(stream), r.config.Shows.BreakFor(stream, s.encoder()))
 
-	return r.mayHaveMissedEnd(stream, patience) || r.gate.hasLostShow(stream, patience)
+	return r.gate.hasLostShow(stream, patience)
 }
 
 // isGivenUp reports whether the peers have stopped waiting for the encoder of a show. Its stream can be published
@@ -128,16 +119,11 @@ func (s *session) encoder() string {
 	return string(s.Credentials) + s.Grant().KeyID
 }
 
-// hasNoRival reports whether a publisher is the stream's last encoder. If the peers remember no encoder, it reports
-// whether the publisher has the stream's only key. A peer that is cut off would admit no other performer.
-func (s *session) hasNoRival() bool {
-	config := &s.connector.config
+// isLastEncoder reports whether a publisher has the credentials of the stream's last one.
+func (s *session) isLastEncoder() bool {
+	last := s.connector.config.Shows.LastEncoder(s.Request.Stream)
 
-	if last := config.Shows.LastEncoder(s.Request.Stream); last != "" {
-		return last == s.encoder()
-	}
-
-	return config.Access.IsOnlyPublisher(s.Request.Stream, s.Grant())
+	return last != "" && last == s.encoder()
 }
 
 // beginShow starts a show, unless the publisher returns from a break. It reports whether it did.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 
 	"srsx/lb"
 	"srsx/lb/jobs"
@@ -176,14 +175,8 @@ func (r *Router) ConfirmShow(ctx context.Context, stream lb.Stream, id show.ID) 
 }
 
 // catchUpOnShows returns nil when this peer knows each show that has begun so far: from the log, or from all members.
-// With Config.ServesAlone, it makes do with those that answer.
 func (r *Router) catchUpOnShows(ctx context.Context) error {
 	if r.config.PublishersAt == nil { // there is no other peer
-		return nil
-	}
-
-	if r.config.ServesAlone {
-		r.catchUpAlone(ctx)
 		return nil
 	}
 
@@ -199,17 +192,6 @@ func (r *Router) catchUpOnShows(ctx context.Context) error {
 	}
 
 	return nil
-}
-
-// catchUpAlone asks the log and the members together, because a failover waits for both.
-func (r *Router) catchUpAlone(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, fenceTimeout)
-	defer cancel()
-
-	var asking sync.WaitGroup
-	asking.Go(func() { r.hasReadLog(ctx) })
-	r.hasAskedAll(ctx)
-	asking.Wait()
 }
 
 func (r *Router) hasReadLog(ctx context.Context) bool {

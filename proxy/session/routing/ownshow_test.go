@@ -59,7 +59,7 @@ func TestCutOffPeerConnectsAnEncoderOnlyIfItKnowsTheShow(t *testing.T) {
 	}{
 		"a member is missing": {others: group.Backend{Known: withFailedMember}, want: lb.ErrUndecided},
 		"all members answer":  {},
-		"it may work alone":   {config: routing.Config{ServesAlone: true}, others: group.Backend{Known: withFailedMember}},
+		"it may work alone":   {config: routing.Config{ServesAlone: true}, others: group.Backend{Known: withFailedMember}, want: lb.ErrUndecided},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			p := startCutOffPeer(t, c.config)

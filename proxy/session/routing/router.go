@@ -35,8 +35,7 @@ type Router struct {
 	renewals      singleflight.Group // by session and show
 	showQuestions singleflight.Group // see hasAskedAll
 
-	aloneSince atomic.Pointer[time.Time] // see rejoinJob; usually nil
-	missedAt   atomic.Int64              // when a member was last missing, in Unix milliseconds
+	missedAt atomic.Int64 // when a member was last missing, in Unix milliseconds
 }
 
 // New returns a router that places streams with balancer.
@@ -59,7 +58,7 @@ func New(balancer lb.Balancer, config Config) *Router {
 	r.gate = gate{
 		sessions: config.Limits.ForSessions(), placements: config.Limits.ForPlacements(),
 		rules: config.Access, admission: config.Admission, hold: config.Hold, channels: config.Channels, balancer: r.Balancer,
-		upstream: config.Upstream, shows: config.Shows, remote: config.Remote, servesAlone: config.ServesAlone,
+		upstream: config.Upstream, shows: config.Shows, remote: config.Remote,
 	}
 	callNextShow.Handle(config.Group, r.answerNextShow)
 	callEndShow.Handle(config.Group, r.answerEndShow)

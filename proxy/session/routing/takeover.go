@@ -94,6 +94,11 @@ func (s *session) AddLogin(ctx context.Context, login string) error {
 // judgeRival reports whether an encoder that finds a show running begins its own. An error refuses it.
 func (r *Router) judgeRival(ctx context.Context, s *session) (mayBegin bool, err error) {
 	isOther, isOwner := r.config.Shows.HasOtherEncoder(s.Request.Stream, s.encoder())
+	if r.config.Shows.HasUnknownEncoder(s.Request.Stream) {
+		isOther = true
+		isOwner = true
+	}
+
 	if isOther && (isOwner || s.Grant().IsAuthenticated()) {
 		err = r.awaitTurn(ctx, s)
 	}

@@ -35,8 +35,7 @@ func (r *Router) ReviewAfterFreeze(ctx context.Context) {
 }
 
 func (r *Router) reviewShows(ctx context.Context) {
-	knowsAll := r.awaitLog(ctx) && (!r.config.ServesAlone || r.hasAskedAll(ctx))
-	if !knowsAll {
+	if !r.awaitLog(ctx) {
 		r.raiseFence(ctx)
 	}
 

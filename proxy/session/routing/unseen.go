@@ -16,23 +16,17 @@ import (
 //
 // If the origin's API is off or refuses this peer, only the last encoder itself may begin a show. It has left the other peer.
 // Two performers may share credentials, and a removed peer may be alive. So no show begins while the origin plays the stream.
-//
-// With Config.ServesAlone, the origin's answer is not enough. Each side of a partition could begin a show at another
-// origin, and a failover or the end of the partition would mix them. So only one performer may begin on any side.
-// Both sides must choose the same performer. So a new performer waits until each member has saved the new show.
-// From then on, a peer that is cut off refuses the previous performer.
 
 var (
 	errUnseenEncoder = fmt.Errorf("%w: the origin may still have the last encoder, at a peer that is cut off; stop that encoder", proxy.ErrUnknownShow)
 	errCannotAsk     = fmt.Errorf("%w: a missing peer may have an encoder of this stream, and this peer cannot ask the origin; "+
 		"give the peers the origin's API, or run srsx force-leave for a dead peer", proxy.ErrUnknownShow)
 	errStillPlays = fmt.Errorf("%w: the origin still plays this stream; stop its last encoder, or give the peers the origin's API", proxy.ErrUnknownShow)
-	errOtherSide  = fmt.Errorf("%w: while a peer is missing, a private stream cannot change its performer; start that peer, or remove it", proxy.ErrUnknownShow)
 )
 
 // awaitUnseenEncoder is checkUnseenEncoder, but waits until ctx ends.
-func (r *Router) awaitUnseenEncoder(ctx context.Context, stream lb.Stream, hasNoRival bool) error {
-	err := r.checkUnseenEncoder(ctx, stream, hasNoRival)
+func (r *Router) awaitUnseenEncoder(ctx context.Context, stream lb.Stream, isLastEncoder bool) error {
+	err := r.checkUnseenEncoder(ctx, stream, isLastEncoder)
 	if err == nil {
 		return nil
 	}
@@ -42,7 +36,7 @@ func (r *Router) awaitUnseenEncoder(ctx context.Context, stream lb.Stream, hasNo
 	}
 
 	for {
-		err = r.checkUnseenEncoder(ctx, stream, hasNoRival)
+		err = r.checkUnseenEncoder(ctx, stream, isLastEncoder)
 		if err == nil || !jobs.Sleep(ctx, fenceInterval) {
 			return err
 		}
@@ -51,40 +45,23 @@ func (r *Router) awaitUnseenEncoder(ctx context.Context, stream lb.Stream, hasNo
 
 // checkUnseenEncoder returns nil if a guarded stream has no encoder but those at the peers that answer. It asks the
 // stream's origin only while a member is out of reach, or has not reported its encoder's end.
-func (r *Router) checkUnseenEncoder(ctx context.Context, stream lb.Stream, hasNoRival bool) error {
+func (r *Router) checkUnseenEncoder(ctx context.Context, stream lb.Stream, isLastEncoder bool) error {
 	_, origin, isPlaced := r.Balancer().Lookup(stream)
 	if !isPlaced || r.config.PublishersAt == nil || !r.config.Shows.IsGuarded(stream) {
 		return nil
 	}
 
 	isInDoubt := r.isMemberMissing() || r.config.Shows.HasOpenFeed(stream)
-	if !isInDoubt && (!r.config.ServesAlone || r.hasAskedAll(ctx)) { // gossip needs seconds to miss a member
+	if !isInDoubt {
 		return nil
 	}
 
-	err := r.checkNoPublisherAt(ctx, origin, stream, hasNoRival)
+	err := r.checkNoPublisherAt(ctx, origin, stream, isLastEncoder)
 	if err == nil || r.hasSeenEncoder(ctx, stream) {
 		return nil
 	}
 
 	return err
-}
-
-// checkOtherSide returns nil unless another performer could begin a show of the same stream at a peer that works alone.
-func (r *Router) checkOtherSide(ctx context.Context, s *session) error {
-	mayHaveOtherSide := r.config.ServesAlone && s.feedsGuardedShow()
-	if !mayHaveOtherSide || (s.hasNoRival() && !r.config.Shows.MayBeOfAnother(s.Request.Stream, s.encoder())) {
-		return nil
-	}
-
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), fenceDelay)
-	defer cancel()
-
-	if !r.config.Shows.TellAll(ctx, s.Request.Stream) {
-		return errOtherSide
-	}
-
-	return nil
 }
 
 func (r *Router) isMemberMissing() bool { return r.config.Group.Size() < len(r.config.Group.Names()) }
@@ -97,9 +74,8 @@ func (r *Router) mayHaveCutOffPeer(stream lb.Stream) bool {
 	return r.isMemberMissing() || (last != "" && r.missedAt.Load() > last.Began().UnixMilli())
 }
 
-// checkNoPublisherAt needs no answer from an origin's API if a peer has reported the last encoder's end. With
-// Config.ServesAlone, the other side may have begun another show since.
-func (r *Router) checkNoPublisherAt(ctx context.Context, origin lb.Origin, stream lb.Stream, hasNoRival bool) error {
+// checkNoPublisherAt needs no answer from an origin's API if a peer has reported the last encoder's end.
+func (r *Router) checkNoPublisherAt(ctx context.Context, origin lb.Origin, stream lb.Stream, isLastEncoder bool) error {
 	if status, _ := r.Balancer().Origin(origin.ID); status.State == lb.Down {
 		return nil
 	}
@@ -108,7 +84,7 @@ func (r *Router) checkNoPublisherAt(ctx context.Context, origin lb.Origin, strea
 	defer cancel()
 
 	ids, err := r.config.PublishersAt(ctx, origin)
-	mayBeOnAir := r.config.Shows.HasOpenFeed(stream) || r.config.ServesAlone
+	mayBeOnAir := r.config.Shows.HasOpenFeed(stream)
 
 	switch {
 	case ids[stream] != "":
@@ -117,7 +93,7 @@ func (r *Router) checkNoPublisherAt(ctx context.Context, origin lb.Origin, strea
 		return nil
 	case mayBeOnAir && (ctx.Err() != nil || isNoAnswer(err)):
 		return errUnseenEncoder
-	case mayBeOnAir && !hasNoRival && !r.hasAskedAll(ctx):
+	case mayBeOnAir && !isLastEncoder && !r.hasAskedAll(ctx):
 		return errCannotAsk
 	case r.hasMediaAt(context.WithoutCancel(ctx), origin, stream):
 		return errStillPlays

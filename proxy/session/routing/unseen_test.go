@@ -87,46 +87,40 @@ func TestNextShowWaitsWhileAnOriginWithoutAnAPIPlaysTheLast(t *testing.T) {
 }
 
 func TestOnlyTheLastEncoderReturnsToAnOriginWithoutAnAPI(t *testing.T) {
-	for _, servesAlone := range []bool{false, true} {
-		synctest.Test(t, func(t *testing.T) {
-			p := newPeerOn(t, newStore(t), routing.Config{ServesAlone: servesAlone, CheckInterval: time.Second})
-			p.publisher.Store(new(""))
-			p.Release(p.lease)
-			go p.router.Run(t.Context()) //nolint:errcheck // it returns nil
-			p.removeOtherMember()
-			time.Sleep(time.Minute)
+	synctest.Test(t, func(t *testing.T) {
+		p := newPeerOn(t, newStore(t), routing.Config{CheckInterval: time.Second})
+		p.publisher.Store(new(""))
+		p.Release(p.lease)
+		go p.router.Run(t.Context()) //nolint:errcheck // it returns nil
+		p.removeOtherMember()
+		time.Sleep(time.Minute)
 
-			first, err := p.open(t, true)
-			requireErr(t, "the first encoder", err, nil)
-			first.Count(1, 0)
-			time.Sleep(5 * time.Second)
-			p.loseOtherMember()
+		first, err := p.open(t, true)
+		requireErr(t, "the first encoder", err, nil)
+		first.Count(1, 0)
+		time.Sleep(5 * time.Second)
+		p.loseOtherMember()
+		first.End(proxy.ErrShutdown) // leaves the feed open, as a peer that dies does
 
-			if servesAlone { // even an end that was seen says nothing of the other side
-				first.End(nil)
-			} else {
-				first.End(proxy.ErrShutdown) // leaves the feed open, as a peer that dies does
-			}
+		p.publisher.Store(nil)
+		time.Sleep(time.Minute)
 
-			p.publisher.Store(nil)
-			time.Sleep(time.Minute)
+		for range 2 { // a refused attempt does not make it the last encoder
+			_, err = p.router.Open(t.Context(), proxy.Request{Stream: stream, Protocol: lb.RTMP, Kind: "rtmp", Query: "key=other", Publish: true})
+			requireErr(t, "another encoder", err, lb.ErrUndecided)
+		}
 
-			for range 2 { // a refused attempt does not make it the last encoder
-				_, err = p.router.Open(t.Context(), proxy.Request{Stream: stream, Protocol: lb.RTMP, Kind: "rtmp", Query: "key=other", Publish: true})
-				requireErr(t, "another encoder", err, lb.ErrUndecided)
-			}
-
-			_, err = p.open(t, true)
-			requireErr(t, "the first encoder again", err, nil)
-		})
-	}
+		_, err = p.open(t, true)
+		requireErr(t, "the first encoder again", err, nil)
+	})
 }
 
 // Such a stream has no origin yet when its encoder is first checked.
 func TestRefusedEncoderHasNoBreakToReturnFrom(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := newPeerOn(t, newStore(t), routing.Config{ServesAlone: true})
+		p := newPeerOn(t, newStore(t), routing.Config{})
 		p.shows.SetBreak(time.Hour)
+		p.shows.OpenFeed(t.Context(), stream, 1, time.Now().Add(-time.Minute))
 		p.publisher.Store(nil)
 		p.Release(p.lease)
 		go p.router.Run(t.Context()) //nolint:errcheck // it returns nil
@@ -139,24 +133,6 @@ func TestRefusedEncoderHasNoBreakToReturnFrom(t *testing.T) {
 			_, err := p.open(t, true)
 			requireErr(t, "the encoder", err, lb.ErrUndecided)
 		}
-	})
-}
-
-func TestPeerThatMayWorkAloneNeedsAnAnswerFromEachMember(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		p := newPeerOn(t, newStore(t), routing.Config{ServesAlone: true})
-		p.publisher.Store(nil)
-		p.Release(p.lease)
-
-		silent := group.Member{ID: "q", Name: "q", State: group.Alive}
-		p.group.Connect(group.Backend{
-			Known:   func() []group.Member { return append(withFailedMember()[:1], silent) },
-			Live:    func() []group.Member { return []group.Member{silent} },
-			AskPeer: func(context.Context, string, []byte) ([]byte, error) { return nil, context.DeadlineExceeded },
-		})
-
-		_, err := p.open(t, true)
-		requireErr(t, "the encoder", err, lb.ErrUndecided)
 	})
 }
 

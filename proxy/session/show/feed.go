@@ -166,22 +166,6 @@ func (r *Register) LastEncoder(stream lb.Stream) string {
 	return ""
 }
 
-// MayBeOfAnother reports whether the latest show of a stream may be another encoder's. A peer hears of a show before it
-// learns whose that is, and before its media flows.
-func (r *Register) MayBeOfAnother(stream lb.Stream, encoder string) bool {
-	latest := r.Latest(stream).ID
-	if latest == "" {
-		return false
-	}
-
-	s := r.stateOf(keyOf(stream))
-	if f := r.feedOf(stream); s.phase == closed && f.show == latest { // that state names no encoder
-		return f.encoder != encoder
-	}
-
-	return s.encoder != encoder
-}
-
 // HadEncoderLately reports whether the encoder of a show may have gone so recently that an origin still lists it.
 // A peer that has just started cannot tell when.
 func (r *Register) HadEncoderLately(stream lb.Stream) bool {

@@ -39,6 +39,12 @@ func (r *Register) HasOtherEncoder(stream lb.Stream, encoder string) (isOther, i
 	return s.encoder != "" && s.encoder != encoder, s.isOwned
 }
 
+// HasUnknownEncoder reports whether this peer knows the latest show of a guarded stream, but not whose it is.
+// The log may have missed that, and release 0.6.0 does not note it.
+func (r *Register) HasUnknownEncoder(stream lb.Stream) bool {
+	return r.Latest(stream).ID != "" && r.IsGuarded(stream) && r.stateOf(keyOf(stream)).phase == ""
+}
+
 // NoteLogin keeps a digest of the password that the encoder of the latest show has sent after its admission. It does not block.
 func (r *Register) NoteLogin(ctx context.Context, stream lb.Stream, login string) {
 	if id := r.Latest(stream).ID; id != "" {

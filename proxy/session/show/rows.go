@@ -22,8 +22,6 @@ const callKnowsShows = group.Call[row, group.Nothing](group.KnowsShows)
 type row struct {
 	Key   string `json:"key,omitempty"`
 	Value string `json:"value,omitempty"`
-
-	MustSave bool `json:"save,omitempty"` // in a call: answer only when the disk has it
 }
 
 // get returns the value of a row, or "".
@@ -47,27 +45,10 @@ func (r *Register) hear(news row) {
 	}
 }
 
-func (r *Register) answerRow(ctx context.Context, news row) (group.Nothing, error) {
+func (r *Register) answerRow(_ context.Context, news row) (group.Nothing, error) {
 	r.hear(news)
 
-	if !news.MustSave {
-		return group.Nothing{}, nil
-	}
-
-	err := r.saveUnlogged(ctx) // first, because the tables may get the row meanwhile
-
-	return group.Nothing{}, errors.Join(err, r.store.Save())
-}
-
-// TellAll reports whether each member has confirmed that it knows the latest show of a stream, even after a restart.
-// It waits until ctx ends.
-func (r *Register) TellAll(ctx context.Context, stream lb.Stream) bool {
-	news := row{Key: keyOf(stream), MustSave: true}
-	news.Value = r.get(news.Key)
-
-	replies, gaps := callKnowsShows.Collect(ctx, r.peers.Others(), news)
-
-	return 1+len(replies)+len(gaps.TooOld) >= len(r.peers.Names())
+	return group.Nothing{}, nil
 }
 
 // set writes a row. If that fails, it tells the other peers. While the cluster cannot decide, it goes on trying
