@@ -103,9 +103,11 @@ func (f *failover) candidacy() candidacy {
 func (f *failover) watchLeader(ctx context.Context) {
 	for ctx.Err() == nil {
 		leader, changed := f.leaders.get()
+		pause := f.untilSuffrageCheck(leader) // first, because the vote may arrive meanwhile
+
 		var promoted <-chan time.Time // raft does not report a change of suffrage
 		if !hasSuffrage(f.raft, f.self, raft.Voter) {
-			promoted = time.After(async.UntilNext(renewInterval))
+			promoted = time.After(pause)
 		} else if leader.Leader != "" && leader.Leader != f.self {
 			watch, done := cancelOn(ctx, changed, errLeaderChanged)
 			died := f.config.Processes.AwaitDeath(watch, leader.Leader) == nil && watch.Err() == nil
@@ -121,6 +123,16 @@ func (f *failover) watchLeader(ctx context.Context) {
 		case <-ctx.Done():
 		}
 	}
+}
+
+// untilSuffrageCheck is short for a founding voter, which hears of its leader just before it learns of its vote.
+// The watch must begin while the leader lives.
+func (f *failover) untilSuffrageCheck(leader Leadership) time.Duration {
+	if leader.Leader != "" && len(serversOf(f.raft)) == 0 {
+		return retryPause
+	}
+
+	return async.UntilNext(renewInterval)
 }
 
 // campaign starts an election once a majority endorses this peer, unless another peer wins first.

@@ -61,6 +61,40 @@ func TestKilledLeaderIsReplacedWithoutATimeout(t *testing.T) {
 	})
 }
 
+// slowLog delays each request that has entries.
+type slowLog struct{ node.Transport }
+
+func (s slowLog) AppendEntries(id raft.ServerID, addr raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	if len(req.Entries) > 0 {
+		time.Sleep(voteDelay)
+	}
+
+	return s.Transport.AppendEntries(id, addr, req, resp)
+}
+
+// A founding voter hears of its leader before it learns that it has a vote.
+func TestFirstLeaderIsWatchedAtOnce(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, clustertest.Config{Voters: 3, Tune: func(p *clustertest.Peer, config *node.Config) {
+			longTimeouts(p, config)
+			config.Transport = slowLog{config.Transport}
+		}})
+		propose(t, c.Leader(), putOrigin())
+		c.RequireSame()
+		time.Sleep(50 * time.Millisecond)
+
+		follower := c.Followers()[0]
+		term := follower.Node.Status().Term
+		c.Leader().Kill()
+		time.Sleep(50 * time.Millisecond)
+
+		if follower.Node.Status().Term == term {
+			t.Error("no election has begun")
+		}
+	})
+}
+
 // slowVotes delays each request for a vote, as a slow disk does.
 type slowVotes struct{ node.Transport }
 
