@@ -258,7 +258,7 @@ spec:
                   matchLabels: {app: srsx}
       containers:
         - name: srsx
-          image: srsx:0.7.0
+          image: srsx:0.8.0
           imagePullPolicy: IfNotPresent
           ports:
             - {name: rtmp, containerPort: 11935}
