@@ -27,7 +27,7 @@ var (
 	ErrShutdown     = errors.New("peer is shutting down")
 	ErrSlow         = errors.New("client reads too slowly")
 	ErrRevoked      = fmt.Errorf("%w: its stream key was revoked", ErrKicked)
-	ErrLocked       = fmt.Errorf("%w: it has no stream key, and the next show needs one", ErrKicked)
+	ErrLocked       = fmt.Errorf("%w: it has no key, and its stream is locked now", ErrKicked)
 	ErrNextShow     = fmt.Errorf("not admitted to the next show%.0w", ErrKicked) // without its text: no operator has acted
 	ErrShowEnded    = fmt.Errorf("%w: its show was ended", ErrKicked)
 	ErrEdgeRemoved  = fmt.Errorf("%w: the token of its edge was removed", ErrKicked)

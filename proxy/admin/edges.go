@@ -74,7 +74,7 @@ func (a edgesAPI) operations() []operation {
 		{route: "GET /api/v1/capacity/edges", do: a.list, id: "getEdgeCapacity", data: edgeLoads{}},
 		{route: "GET " + placementRoute + "/edges", do: a.explain, id: "explainEdges", query: "client https:boolean", data: lb.EdgeChoice{}},
 		{route: "POST /api/v1/edges", do: a.upToDate(withBody(a.add)), id: "addEdge", body: EdgeRequest{}, data: AddedEdge{}},
-		{route: "DELETE /api/v1/edges/{name}", do: a.upToDate(a.remove), id: "removeEdge"},
+		{route: "DELETE /api/v1/edges/{name}", do: a.upToDate(confirmed(a.remove)), id: "removeEdge", query: "strict:boolean"},
 		{route: "PUT /api/v1/edges/{name}/drain", do: a.upToDate(withBody(a.drain)), id: "drainEdge", body: edgeDrainRequest{}},
 		{route: "DELETE /api/v1/edges/{name}/drain", do: a.upToDate(a.ready), id: "readyEdge"},
 	}

@@ -72,7 +72,7 @@ func (l lockReach) warnOfClosedStreams(r *http.Request, placed lb.Balancer) {
 		}
 
 		named++
-		jsonapi.Warn(r, fmt.Sprintf("this key also closes %s to new clients by %s: an origin may read its address as %s; rename the closed stream",
+		jsonapi.Warn(r, fmt.Sprintf("this key also closes %s by %s: an origin may read its address as %s; rename the closed stream",
 			p.Stream.Short(), strings.Join(protocols, ", "), l.key.Stream.Short()))
 	}
 

@@ -19,6 +19,7 @@ import (
 	"srsx/proxy/inet/urltext"
 	"srsx/proxy/session/access"
 	"srsx/proxy/session/identify"
+	"srsx/proxy/session/sessions"
 	"srsx/proxy/session/streamkey"
 )
 
@@ -71,7 +72,7 @@ func (a *keysAPI) operations() []operation {
 			id: "listKeys", query: "stream prefix note start:integer count:integer consistent:boolean", data: streamKeyList{},
 		},
 		{route: "GET /api/v1/keys/{id}", do: a.get, id: "getKey", data: StreamKey{}},
-		{route: "DELETE /api/v1/keys/{id}", do: a.revoke, id: "revokeKey"},
+		{route: "DELETE /api/v1/keys/{id}", do: confirmed(a.revoke), id: "revokeKey", query: "strict:boolean"},
 		{route: "POST /api/v1/locks/open", do: withBody(a.open), id: "openStream", body: OpenRequest{}},
 		{route: "POST /api/v1/locks/open-unused", do: withBody(a.openUnused), id: "openUnusedLocks", body: UnusedLocksRequest{}, data: UnusedLocks{}},
 		{route: "POST /api/v1/preview", do: withBody(a.preview), id: "previewStream", body: PreviewRequest{}, data: Preview{}},
@@ -115,12 +116,25 @@ func (a *keysAPI) create(r *http.Request, request KeyRequest) (object, error) {
 		}
 	}
 
+	var open []sessions.Info // asked first, because the lock ends some
+	_, wasLocked := before.Keys.Lock(want.Stream, want.Publish)
+	if !wasLocked {
+		open = a.peers.OpenSessions(r.Context(), want.Stream)
+	}
+
 	key, secret, change, err := a.issuer.Create(r.Context(), want)
 	if err != nil {
 		return nil, err
 	}
 	jsonapi.AuditDetail(r, "key", key.ID)
-	a.awaitPeers(r, change, "the key works there")
+
+	// An unconfirmed lock is only a warning, because an error would lose the secret.
+	effect := "the key works there"
+	if !wasLocked {
+		effect = "the stream is still open there; it is locked"
+	}
+	a.awaitPeers(r, change, effect)
+
 	if a.rules.RefusesAll(key.Stream, key.Publish) {
 		jsonapi.Warn(r, "the access rules refuse all clients of "+key.Stream.Short()+", even with this key; a rule with allow: keys admits it")
 	}
@@ -134,7 +148,9 @@ func (a *keysAPI) create(r *http.Request, request KeyRequest) (object, error) {
 	if key.Publish {
 		created.Public = site.Addresses(key.Stream, false, "")
 	}
-	created.Closes = a.reportLock(r, before, key)
+	if !wasLocked {
+		created.Closes = a.reportLock(r, before, key, open)
+	}
 
 	reach := lockReach{rules: a.rules, site: site, key: key, before: before, after: a.rules.View()}
 	reach.warnOfOtherLocks(r)
@@ -145,12 +161,8 @@ func (a *keysAPI) create(r *http.Request, request KeyRequest) (object, error) {
 }
 
 // reportLock warns of the sessions that a stream's first key leaves in, and returns what it closes.
-func (a *keysAPI) reportLock(r *http.Request, before access.View, key streamkey.Key) (closes []string) {
-	if _, wasLocked := before.Keys.Lock(key.Stream, key.Publish); wasLocked {
-		return nil
-	}
-
-	effect := access.Compare(before, a.rules.View(), a.peers.OpenSessions(r.Context(), key.Stream), key.Stream)
+func (a *keysAPI) reportLock(r *http.Request, before access.View, key streamkey.Key, open []sessions.Info) (closes []string) {
+	effect := access.Compare(before, a.rules.View(), open, key.Stream)
 	for _, warning := range effect.Warnings() {
 		jsonapi.Warn(r, warning)
 	}

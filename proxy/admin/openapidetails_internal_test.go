@@ -33,6 +33,7 @@ var parameterTexts = map[string]string{
 	"degraded":       "With `true`, a peer that serves only the running streams counts as ready too.",
 	"fingerprint":    "The fingerprint of a key in the keyring.",
 	"foreign":        "With `true`, accepts a snapshot from another fleet.",
+	"strict":         "With `false`, a peer that has not confirmed the revocation causes only a warning, and not status 503.",
 	"https":          "The viewer uses HTTPS.",
 	"id":             "The ID of what the path names. For an origin, its name works too.",
 	"max_moves":      "The most streams to move, up to 10,000. The default, 0, moves as many as needed.",

@@ -46,6 +46,9 @@ func (g Grant) IsAuthenticated() bool {
 	return g.By != "" && g.By != ByDefault && g.By != ByRule && g.By != ByPublic
 }
 
+// IsKeyless reports whether the client was admitted without a key or signature. A hook's consent passes no lock.
+func (g Grant) IsKeyless() bool { return g.By == ByDefault || g.By == ByRule || g.By == ByHook }
+
 // IsForAll reports whether every client gets this grant, so that a shared cache may keep what it opens.
 func (g Grant) IsForAll() bool { return g.By == ByDefault || g.By == ByPublic }
 

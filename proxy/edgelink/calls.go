@@ -95,7 +95,7 @@ type syncAnswer struct {
 	Terms   terms               `json:"terms"`
 	Watched []access.Protection `json:"watched,omitempty"` // in the order of the question
 	Revoked []revocable         `json:"revoked,omitempty"`
-	// Cutoffs has [Gate.KeylessCutoff] by an index into Keyless, unless it is zero.
+	// Cutoffs has the index of each locked stream in Keyless, with the time of the answer.
 	Cutoffs map[int]time.Time `json:"cutoffs,omitempty"`
 	// Recheck means that grants of earlier questions may have ended.
 	Recheck bool `json:"recheck,omitempty"`

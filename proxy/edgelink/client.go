@@ -37,7 +37,8 @@ type Config struct {
 	Sessions  func() *sessions.Table
 	Lagging   func() []lb.Stream // have viewers that are behind
 	SetVHosts func(names []string)
-	Group     *group.Group // of the edge alone; it answers the questions about sessions
+	OnLocked  func(streams map[lb.Stream]bool) // ends their viewers that have no key; it may ask upstream
+	Group     *group.Group                     // of the edge alone; it answers the questions about sessions
 	Metrics   prometheus.Registerer
 	Log       *slog.Logger
 }

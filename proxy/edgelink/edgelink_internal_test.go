@@ -105,7 +105,7 @@ func (u *upstream) ExplainAccess(proxy.Request) (proxy.Grant, bool, error) {
 
 func (u *upstream) LeaveAtEdge(uint64, proxy.Request, []lb.Stream, proxy.Usage) { u.left.Add(1) }
 
-func (*upstream) KeylessCutoff(lb.Stream) time.Time { return time.Time{} }
+func (*upstream) IsLocked(lb.Stream) bool { return false }
 
 func (u *upstream) AdmitAtEdge(_ context.Context, _ uint64, r proxy.Request) (*proxy.Permit, []lb.Stream, error) {
 	u.asked.Add(1)

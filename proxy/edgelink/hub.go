@@ -30,8 +30,8 @@ type Gate interface {
 	AdmitAtEdge(ctx context.Context, id uint64, r proxy.Request) (permit *proxy.Permit, hooked []lb.Stream, err error)
 	LeaveAtEdge(id uint64, r proxy.Request, hooked []lb.Stream, used proxy.Usage)
 	ExplainAccess(r proxy.Request) (grant proxy.Grant, hooksDecide bool, err error)
-	// KeylessCutoff returns the time before which a viewer must have shown a key to stay, or zero.
-	KeylessCutoff(stream lb.Stream) time.Time
+	// IsLocked reports whether the viewers of a stream need a key.
+	IsLocked(stream lb.Stream) bool
 }
 
 // HubConfig configures a [Hub]. All fields are required.

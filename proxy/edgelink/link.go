@@ -132,9 +132,8 @@ func (l *link) sync(q syncQuestion) syncAnswer {
 
 	a.Cutoffs = make(map[int]time.Time)
 	for i, stream := range firstOf(q.Keyless, maxRemembered) {
-		cutoff := l.hub.config.Gate.KeylessCutoff(stream)
-		if !cutoff.IsZero() {
-			a.Cutoffs[i] = cutoff
+		if l.hub.config.Gate.IsLocked(stream) {
+			a.Cutoffs[i] = a.Terms.Now
 		}
 	}
 

@@ -120,15 +120,16 @@ func (c *Client) endRevoked(revoked []revocable) {
 }
 
 func (c *Client) endKeyless(q *syncQuestion, a *syncAnswer) {
-	cutoffs := make(map[lb.Stream]time.Time)
+	locked := make(map[lb.Stream]bool)
 	for i, stream := range q.Keyless {
-		cutoff, found := a.Cutoffs[i]
-		if found {
-			cutoffs[stream] = time.Now().Add(cutoff.Sub(a.Terms.Now)) // by this edge's clock
+		if _, found := a.Cutoffs[i]; found {
+			locked[stream] = true
 		}
 	}
 
-	c.config.Sessions().EndKeyless(cutoffs)
+	if len(locked) > 0 {
+		c.config.OnLocked(locked)
+	}
 }
 
 func (c *Client) sendLags(ctx context.Context) error {

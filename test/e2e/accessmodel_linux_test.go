@@ -178,7 +178,7 @@ func (m *accessModel) revoke() {
 	viewer := m.valid[i]
 	m.valid = slices.Delete(m.valid, i, i+1)
 
-	if named, ok := m.command(nil, "key", "revoke", viewer.key); ok {
+	if named, ok := m.command(nil, "key", "revoke", viewer.key, "-strict=false"); ok {
 		m.promise(viewer, named)
 	}
 }

@@ -342,8 +342,8 @@ func TestCommandsWarnOfEdgesWithAToken(t *testing.T) {
 	key := createKey(t, proxy, admin.KeyRequest{Stream: "live/other", Play: true})
 	twin.Signal(t, syscall.SIGSTOP)
 
-	warnings, err := admin.NewClient(proxy.System, "", nil).RevokeKey(t.Context(), key.ID)
-	if !strings.Contains(fmt.Sprint(warnings), "paris/edge") {
-		t.Errorf("a revocation that misses an edge: %v, %v", warnings, err)
+	_, err := admin.NewClient(proxy.System, "", nil).RevokeKey(t.Context(), key.ID)
+	if !strings.Contains(fmt.Sprint(err), "paris/edge") {
+		t.Errorf("a revocation that misses an edge: %v", err)
 	}
 }

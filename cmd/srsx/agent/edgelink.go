@@ -33,6 +33,7 @@ func (a *agent) newLink() *edgelink.Client {
 		Suspect:   func(id lb.OriginID, cause error) { a.router.Balancer().Suspect(id, cause) },
 		Sessions:  func() *sessions.Table { return a.router.Table },
 		Lagging:   func() []lb.Stream { return a.admin.Monitor().Lagging() },
+		OnLocked:  func(streams map[lb.Stream]bool) { a.router.ApplyUpstreamLocks(streams) },
 		SetVHosts: func(names []string) { a.policy.AdoptVHosts(names) },
 	})
 }

@@ -8,17 +8,14 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
 	"srsx/cmd/srsx/command"
-	"srsx/proxy"
 	"srsx/proxy/admin"
 	"srsx/test/kit/agenttest"
 	"srsx/test/kit/mediatest"
 	"srsx/test/kit/origintest"
-	"srsx/test/kit/waittest"
 )
 
 func createKey(t *testing.T, p *agenttest.Peer, args ...string) admin.CreatedKey {
@@ -166,61 +163,6 @@ func TestPreviewPlaysOneStreamPastRulesKeysAndHooks(t *testing.T) {
 			}
 		}
 	}
-}
-
-// The origin keeps its players connected from one publication to the next, as SRS does.
-func TestViewerWithoutAKeyStaysOnlyForTheShowThatItJoined(t *testing.T) {
-	t.Parallel()
-
-	for _, next := range []string{"no show", "a show at once"} {
-		t.Run(next, func(t *testing.T) {
-			t.Parallel()
-
-			p := agenttest.Start(t, agenttest.Options{Flags: []string{"-publisher-grace", "0s"}})
-			p.StartOrigin(t, origintest.Config{})
-			edge, _ := addEdge(t, p, "paris")
-			awaitEdges(t, p, 1)
-
-			open := p.Publish(t, "cam")
-			viewers := []*mediatest.Client{p.Play(t, "cam"), edge.Play(t, "cam")}
-			key := createPlayKey(t, p)
-			waittest.Eventually(t, "the edge knows the lock", func() bool {
-				client, err := edge.Connect(t, "")
-				if err != nil {
-					t.Fatal(err)
-				}
-				defer client.Close()
-
-				return client.Play("cam") != nil
-			})
-
-			viewers = append(viewers, edge.Play(t, "cam?key="+key))
-			for _, viewer := range viewers {
-				agenttest.RequireFrames(t, viewer, "cam")
-			}
-
-			if locked := countLockedOut(p) + countLockedOut(edge); locked > 0 {
-				t.Fatalf("the lock has ended %d viewers of the running show", locked)
-			}
-
-			open.Stop()
-			waittest.Eventually(t, "the show's end", func() bool { return !p.Placements(t)["__defaultVhost__/live/cam"].Publishing })
-			if next != "no show" {
-				p.Publish(t, "cam")
-			}
-
-			waittest.Eventually(t, "only the two without a key end", func() bool { return countLockedOut(p) == 1 && countLockedOut(edge) == 1 })
-		})
-	}
-}
-
-func countLockedOut(p *agenttest.Peer) int {
-	hasOtherReason := func(line map[string]any) bool {
-		// An edge may hear of the next show before it hears of the last one's end.
-		return line["reason"] != proxy.ErrLocked.Error() && !strings.HasPrefix(fmt.Sprint(line["reason"]), proxy.ErrNextShow.Error())
-	}
-
-	return len(slices.DeleteFunc(p.Logged("session ended"), hasOtherReason))
 }
 
 // Viewers behind one address share a session, which the first one's key keeps open.

@@ -16,6 +16,7 @@ import (
 	"srsx/cmd/srsx/command"
 	"srsx/cmd/srsx/config"
 	"srsx/proxy/admin"
+	"srsx/proxy/session/access"
 )
 
 func (b builder) configCommand() *cli.Command {
@@ -123,11 +124,19 @@ func (c call) changeConfig(ctx context.Context, request admin.ConfigRequest, fil
 	}
 
 	err = c.printTextOrData(text, change)
-	if err == nil && len(change.Unconfirmed) > 0 && c.Bool("strict") {
-		return errUnconfirmed
+	if err != nil || len(change.Unconfirmed) == 0 {
+		return err
 	}
 
-	return err
+	isStrict := slices.ContainsFunc(planned.Closes, access.IsRevocation)
+	if c.IsSet("strict") {
+		isStrict = c.Bool("strict")
+	}
+	if isStrict {
+		return unconfirmedError(strings.Join(change.Unconfirmed, ", "))
+	}
+
+	return nil
 }
 
 // showChange prints the difference, unless the output is JSON, and the warnings.

@@ -34,7 +34,7 @@ func (b builder) edgeCommand() *cli.Command {
 			&cli.DurationFlag{Name: "deadline", Usage: "time until the remaining clients are cut, such as 10m", DefaultText: "never"},
 			&cli.BoolFlag{Name: "wait", Usage: "wait until no client is left, and count them"}, timeoutFlag(), yesFlag()),
 		b.command("ready EDGE", "end a drain", saying("the drain has ended", readyEdge)),
-		b.destructive("remove EDGE", "revoke an edge's token, and end its sessions", saying("the token is revoked", removeEdge), strictFlag()),
+		b.destructive("remove EDGE", "revoke an edge's token, and end its sessions", saying("the token is revoked", removeEdge), revocationFlag()),
 	}}
 }
 
@@ -116,7 +116,7 @@ func readyEdge(ctx context.Context, c call) error {
 }
 
 func removeEdge(ctx context.Context, c call) error {
-	return c.send(ctx, http.MethodDelete, c.edgePath(), nil)
+	return revokePath(ctx, c, c.edgePath())
 }
 
 func drainEdge(ctx context.Context, c call) error {

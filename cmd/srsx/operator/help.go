@@ -168,13 +168,14 @@ func allHelpTexts() helpTexts {
 		"key": {about: whichKey},
 		"key create": {
 			about: "The first key for publishing locks the stream: every publisher then needs a key or a signed address. " +
-				"Keys for playing work the same way.",
+				"The first key for playing does the same for viewers, and disconnects those that have neither.",
 			examples: "srsx key create live/studio -note studio-2\nsrsx key create live/studio -play -for 30d",
 		},
 		"key list":    {examples: "srsx key list -stream live/studio"},
 		"key inspect": {examples: "srsx key inspect 9c6d61b11af2cadc"},
 		"key revoke": {
-			about:    "The stream stays locked after its last key is revoked, until `srsx key open`.",
+			about: "It fails, and names the peer or edge, if one has not confirmed it. Repeat it until it succeeds.\n" +
+				"The stream stays locked after its last key is revoked, until `srsx key open`.",
 			examples: "srsx key revoke 9c6d61b11af2cadc",
 		},
 		"key open": {

@@ -35,7 +35,7 @@ func (b builder) keyCommand() *cli.Command {
 			&cli.StringFlag{Name: "note", Usage: "only keys with exactly this note"},
 			&cli.BoolFlag{Name: "consistent", Usage: "include every committed change; needs a majority"}, startFlag(), countFlag()),
 		b.command("inspect ID", "show one key, by its ID or its secret", onPath(streamKeyPath, inspectKey)),
-		b.destructive("revoke ID", "revoke a key, by its ID or its secret, and end its sessions", saying("the key is revoked", onPath(streamKeyPath, deletePath)), strictFlag()),
+		b.destructive("revoke ID", "revoke a key, by its ID or its secret, and end its sessions", saying("the key is revoked", onPath(streamKeyPath, revokePath)), revocationFlag()),
 		b.destructive("open STREAM", "unlock a stream, so that it needs no stream key", openStream,
 			&cli.BoolFlag{Name: "play", Usage: "open it to players instead of publishers"},
 			&cli.BoolFlag{Name: "unused", Usage: "remove the needless locks of all streams that start with STREAM"}, strictFlag()),

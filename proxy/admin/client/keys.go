@@ -95,7 +95,8 @@ func (c *Client) ListKeys(ctx context.Context, q KeyQuery) (keys []StreamKey, to
 	return page.Keys, page.Total, err
 }
 
-// RevokeKey revokes a stream key and ends its sessions. The warnings name peers that still accept it.
+// RevokeKey revokes a stream key and ends its sessions. It fails with status 503 while a peer or an edge
+// may still accept the key, and is safe to repeat.
 func (c *Client) RevokeKey(ctx context.Context, id string) (warnings []string, err error) {
 	return c.exchange(ctx, http.MethodDelete, keysPath+"/"+url.PathEscape(id), nil, nil)
 }

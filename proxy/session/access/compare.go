@@ -32,7 +32,12 @@ type Effect struct {
 // Warnings returns all lines but those of Closes.
 func (e Effect) Warnings() []string { return slices.Concat(e.Opens, e.Unmatched, e.Stays) }
 
-// Compare returns the effect of a change. open are the current sessions, and locks the streams whose locks
+const forRemoved = "for removed keys or secrets"
+
+// IsRevocation reports whether a line of [Effect.Closes] says that a rule no longer takes some keys or secrets.
+func IsRevocation(line string) bool { return strings.Contains(line, forRemoved) }
+
+// Compare returns the effect of a change. open are the sessions from before it, and locks the streams whose locks
 // may differ.
 func Compare(before, after View, open []sessions.Info, locks ...lb.Stream) Effect {
 	c := comparison{before: before, after: after, lost: make(map[[2]*rule]int)}
@@ -49,7 +54,13 @@ func Compare(before, after View, open []sessions.Info, locks ...lb.Stream) Effec
 	if c.steps > maxSteps {
 		effect.Opens = append(effect.Opens, "may open more: there are too many patterns and networks to compare them all; use srsx access explain")
 	}
-	effect.Stays = append(c.stayingLocks(), c.stayingSessions(open)...)
+
+	staying := slices.DeleteFunc(slices.Clone(open), c.isLockedOut)
+	if count := len(open) - len(staying); count > 0 {
+		effect.Closes = append(effect.Closes, fmt.Sprintf("disconnects the viewers that have no key (%d)", count))
+	}
+	effect.Stays = append(c.stayingLocks(), c.stayingSessions(staying)...)
+
 	return effect
 }
 
@@ -184,7 +195,7 @@ func (c *comparison) compareClients(s lb.Stream, network netip.Prefix, subject s
 		c.opens = append(c.opens, fmt.Sprintf("opens %s for new keys or secrets (%d)", subject, count))
 	}
 	if count := c.lostCredentials(before, after); count > 0 {
-		c.closes = append(c.closes, fmt.Sprintf("closes %s for removed keys or secrets (%d)", subject, count))
+		c.closes = append(c.closes, fmt.Sprintf("closes %s %s (%d)", subject, forRemoved, count))
 	}
 }
 
@@ -227,6 +238,17 @@ func (c *comparison) stayingLocks() (lines []string) {
 		}
 	}
 	return lines
+}
+
+// isLockedOut reports whether a lock ends a session.
+func (c *comparison) isLockedOut(s sessions.Info) bool {
+	if s.Publish || s.Kind.IsOwn() || !s.Grant.IsKeyless() {
+		return false
+	}
+
+	_, isLocked := c.after.Keys.Lock(c.after.inForce(identify.Canonical(s.Stream)), false)
+
+	return isLocked
 }
 
 // stayingSessions names the sessions that might not be admitted again.

@@ -56,6 +56,11 @@ func CredentialsIn(query string) string {
 	return found.Encode()
 }
 
+// ShowsCredentials reports whether a request has anything that a rule or lock may accept. Nothing is verified.
+func ShowsCredentials(r *proxy.Request) bool {
+	return r.KeyID != "" || r.Bearer != "" || CredentialsIn(r.Query) != ""
+}
+
 // Revocable returns the stream key in a viewer's query, or the token's digest of its preview, or "". Neither
 // has been verified.
 func (*Guard) Revocable(query string) string {

@@ -113,6 +113,11 @@ func (g *gate) decide(ctx context.Context, id uint64, req proxy.Request) (p verd
 		grant.By = proxy.ByHook
 	}
 
+	hasLostGrant := grant.By == "" && !req.Publish // WebRTC media that has outlived the peer which admitted it
+	if hasLostGrant && g.audience(req.Stream) == access.Everyone {
+		grant.By = proxy.ByDefault // so that a later lock finds it
+	}
+
 	p.grant = grant
 	p.show = at
 

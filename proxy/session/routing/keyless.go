@@ -1,34 +1,86 @@
 package routing
 
 import (
-	"time"
+	"slices"
 
 	"srsx/lb"
+	"srsx/proxy"
+	"srsx/proxy/session/access"
 	"srsx/proxy/session/identify"
+	"srsx/proxy/session/sessions"
 )
 
-// endKeyless disconnects the viewers that came before a lock, as soon as their show is over. It needs no identity of
-// that show, so it also works beside earlier releases.
-func (r *Router) endKeyless() {
-	cutoffs := make(map[lb.Stream]time.Time)
-	for _, stream := range r.KeylessStreams() {
-		cutoffs[stream] = r.KeylessCutoff(stream)
-	}
+// A lock for players also holds for those that came before it. Each peer compares its viewers with its own copy of the
+// locks. An edge with a token has no copy, so upstream tells it which of its streams are locked.
 
-	r.EndKeyless(cutoffs)
-}
-
-// KeylessCutoff returns the time before which a viewer must have shown a key to stay. It is zero unless playing is
-// locked. A viewer that came before the lock stays until the show that it has joined is over.
-func (r *Router) KeylessCutoff(stream lb.Stream) time.Time {
+// IsLocked reports whether the viewers of a stream need a key, by this peer's copy of the locks.
+func (r *Router) IsLocked(stream lb.Stream) bool {
 	_, isLocked := r.config.Access.Keys().Lock(identify.Canonical(stream), false)
 
-	switch {
-	case !isLocked:
-		return time.Time{}
-	case r.gate.isPublished(stream):
-		return r.config.Shows.Latest(stream).Began
-	default:
-		return time.Now()
+	return isLocked
+}
+
+// ApplyUpstreamLocks ends the viewers that have no credentials for streams which upstream has locked.
+// It asks upstream about each viewer that shows some.
+func (r *Router) ApplyUpstreamLocks(locked map[lb.Stream]bool) {
+	isLocked := func(stream lb.Stream) bool { return locked[stream] }
+
+	for _, e := range r.All() {
+		if !e.IsKeyless() || !slices.ContainsFunc(e.Readings(), isLocked) {
+			continue
+		}
+
+		if access.ShowsCredentials(&e.Request) {
+			r.checkKeyless(e)
+		} else {
+			r.End(e.ID, proxy.ErrLocked)
+		}
+	}
+}
+
+// applyLocks ends those of some sessions that are viewers without credentials, and may get a locked stream.
+func (r *Router) applyLocks(among ...*sessions.Entry) {
+	if !r.config.Access.Keys().HasLocks(false) {
+		return
+	}
+
+	known := make(map[lb.Stream]bool) // a stream has many viewers
+	isLocked := func(stream lb.Stream) bool {
+		locked, isKnown := known[stream]
+		if !isKnown {
+			locked = r.IsLocked(stream)
+			known[stream] = locked
+		}
+
+		return locked
+	}
+
+	for _, e := range among {
+		if !e.IsKeyless() {
+			continue
+		}
+
+		mayGetAnyStream := e.Request.Unclear != nil
+		if mayGetAnyStream || slices.ContainsFunc(e.Readings(), isLocked) {
+			r.checkKeyless(e)
+		}
+	}
+}
+
+// checkKeyless decides on a viewer as on a new one. It may have credentials that nothing has asked for so far, such as a
+// key that this peer had not heard of. The hooks are not asked again, because its token may work only once.
+func (r *Router) checkKeyless(e *sessions.Entry) {
+	req := e.Request
+	req.Permit = nil
+
+	grant, _, err := r.ExplainAccess(req)
+	if err != nil {
+		r.End(e.ID, proxy.ErrLocked)
+		return
+	}
+
+	if !grant.IsKeyless() { // so that a revocation finds it
+		grant.Edge = e.Grant().Edge
+		e.SetPermit(proxy.IssuePermit(grant, false, e.Permit().Show()))
 	}
 }

@@ -184,7 +184,6 @@ func (r *Router) announceShow(ctx context.Context, next nextShow) group.Gaps {
 func (r *Router) answerNextShow(ctx context.Context, next nextShow) (bool, error) {
 	r.config.Shows.Hear(next.Show)
 	r.endPastEncoders(r.OfStream(next.Stream))
-	r.EndKeyless(map[lb.Stream]time.Time{next.Stream: r.KeylessCutoff(next.Stream)})
 
 	stream := identify.Canonical(next.Stream)
 	isStream := func(s lb.Stream) bool { return identify.Canonical(s) == stream }
@@ -223,11 +222,9 @@ func (r *Router) mayWaitAtMountOf(e *sessions.Entry, stream lb.Stream) bool {
 	return own.App == stream.App && own.Name == stream.Name && (e.Bytes() < minMediaBytes || !r.gate.isPublished(e.Request.Stream))
 }
 
-// showJob makes the sessions match the shows in the log, and the locks.
+// showJob makes the sessions match the shows in the log.
 func (r *Router) showJob() jobs.Job {
 	check := func(ctx context.Context) {
-		r.endKeyless()
-
 		if r.config.Shows.HasShows() {
 			r.endPastEncoders(r.All())
 			r.renewAll(ctx, r.overdue(r.All()), renewalTime)
@@ -235,7 +232,7 @@ func (r *Router) showJob() jobs.Job {
 	}
 
 	return jobs.Job{
-		Name: "sessions.keyless", AtStart: true, Watch: r.config.Shows.Changed, Every: keylessInterval, Pause: revokeInterval,
+		Name: "sessions.shows", AtStart: true, Watch: r.config.Shows.Changed, Every: reviewInterval, Pause: revokeInterval,
 		Do: jobs.Func(check),
 	}
 }

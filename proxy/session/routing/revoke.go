@@ -9,8 +9,8 @@ import (
 	"srsx/proxy/session/sessions"
 )
 
-// revokeJob ends the sessions whose grants no longer hold. It also looks regularly, because another
-// peer's tokens change unseen.
+// revokeJob ends the sessions whose grants no longer hold, or do not pass a new lock. It also looks regularly,
+// because another peer's tokens change unseen.
 func (r *Router) revokeJob() jobs.Job {
 	return jobs.Job{
 		Name: "sessions.revoke", AtStart: true, Watch: r.config.Access.Keys().Changed, Pause: revokeInterval,
@@ -20,7 +20,10 @@ func (r *Router) revokeJob() jobs.Job {
 }
 
 func (r *Router) endRevoked(context.Context) {
-	for _, e := range r.All() {
+	all := r.All()
+	r.applyLocks(all...) //nolint:contextcheck // it waits a second at most
+
+	for _, e := range all {
 		r.endIfRevoked(e) //nolint:contextcheck // it waits a second at most
 	}
 }

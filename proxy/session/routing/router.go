@@ -241,6 +241,7 @@ func (r *Router) open(ctx context.Context, s *session) error {
 		return err
 	}
 	s.endIf((*recovery.Snapshot).ObeyEarlierMove)
+	r.applyLocks(&s.Entry)   //nolint:contextcheck // it waits a second at most
 	r.endIfRevoked(&s.Entry) //nolint:contextcheck // it waits a second at most
 	r.renewNew(unbounded, s)
 

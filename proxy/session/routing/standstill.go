@@ -32,7 +32,7 @@ func (s *standstills) job() jobs.Job {
 		s.setAwake(time.Now())
 	}
 
-	return jobs.Job{Name: "sessions.standstills", AtStart: true, Every: keylessInterval, Do: jobs.Func(beat)}
+	return jobs.Job{Name: "sessions.standstills", AtStart: true, Every: reviewInterval, Do: jobs.Func(beat)}
 }
 
 func (s *standstills) setAwake(at time.Time) {

@@ -41,7 +41,6 @@ func (r *Router) reviewShows(ctx context.Context) {
 
 	r.endPastEncoders(r.All())
 	r.endRevoked(ctx)
-	r.endKeyless()
 	r.renewAll(ctx, r.overdue(r.All()), renewalTime)
 }
 

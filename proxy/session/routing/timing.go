@@ -23,8 +23,8 @@ const (
 	refusalTime = 15 * time.Second
 	// revokeInterval is the least time between two looks at all sessions, while keys are created in bulk.
 	revokeInterval = 100 * time.Millisecond
-	// keylessInterval is the most time for which a viewer without a key outlasts its show, if no other begins.
-	keylessInterval = 2 * time.Second
+	// reviewInterval is the most time between two looks at the shows of all sessions.
+	reviewInterval = 2 * time.Second
 )
 
 // subscribeInterval limits how often the router subscribes to events, while the balancer is closing.

@@ -117,7 +117,7 @@ function askForKey() {
   };
   showDialog('Create a stream key', [
     field('Stream', stream), field('To', direction), field('Valid for', validity), field('Note', note),
-    h('p', { class: 'soft' }, 'From then on, the stream needs a key in this direction.'), problem,
+    h('p', { class: 'soft' }, 'From then on, the stream needs a key in this direction. A key to play disconnects the viewers that have none.'), problem,
   ], h('button', { type: 'button', onclick: () => $('dialog').close() }, 'Cancel'), h('button', { class: 'main', id: 'confirm', onclick: create }, 'Create'));
 }
 
@@ -129,6 +129,7 @@ function showKey(key, warnings) {
   $('dialog').close(); // it may have been closed while the request ran
   showDialog(`The key to ${key.play ? 'play' : 'publish'} ${title(key.stream)}`, h('div', { class: 'secret teach' },
     h('p', null, 'Copy it now: it is not shown again.'),
+    key.closes?.map((text) => h('p', null, `This first key ${text}.`)),
     warnings.map((text) => h('p', { class: 'error' }, text)),
     forOBS && h('h3', null, 'In OBS, under Settings > Stream > Custom'),
     addressList({ ...forOBS && { Server: forOBS }, 'Stream Key': key.secret }),

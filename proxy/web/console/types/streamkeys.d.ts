@@ -30,6 +30,7 @@ declare namespace API {
     server?: string;
     addresses: Address[];
     public?: Address[];
+    closes?: string[];
   }
 
   interface Address {
