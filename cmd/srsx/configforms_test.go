@@ -204,11 +204,8 @@ func TestTokenOfTheManualGetsAWarning(t *testing.T) {
 	}
 }
 
-func TestIgnoredVariablesAreNamed(t *testing.T) {
+func TestPlaceholdersGetAWarning(t *testing.T) {
 	t.Chdir(t.TempDir())
-	save(t, ".env", "OTHER=1\nPROXY_TOKNE=hidden\n")
-	code, _, errs := agenttest.Run("agent", "-check")
-	agenttest.RequireOneLine(t, "-check", code, command.ExitOK, errs, `.env:2: unknown variable PROXY_TOKNE (did you mean "PROXY_TOKEN"?)`)
 	save(t, ".env", "PROXY_TOKEN=${A}")
 	warnings := load(t, "data-dir: ${B}/data\ntokens: [{name: a, role: read, token: '${C}'}]", nil).Warnings
 	if strings.Count(fmt.Sprint(warnings), "is not expanded") != 3 {

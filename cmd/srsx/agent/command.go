@@ -30,7 +30,7 @@ func Command(p command.Process) *cli.Command {
 		Flags:        append([]cli.Flag{file}, config.Flags(config.Settings[config.Config]())...),
 		OnUsageError: command.AdviseOnFlags(foreignFlags()),
 		Action: command.WithArgs(func(args *cli.Context) error {
-			source := config.Source{Flags: config.GivenFlags(args), Env: p.Env, File: args.String("config")}
+			source := config.Source{Flags: config.GivenFlags(args), Env: p.Env, Environ: p.Environ, File: args.String("config")}
 			c, err := source.Load()
 			if err != nil {
 				return err

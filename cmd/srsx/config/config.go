@@ -79,6 +79,11 @@ type Config struct {
 	RegisterAuthType    string `env:"PROXY_HTTP_API_AUTH_TYPE" reload:"true" help:"type of that token; must be bearer"`
 	RegisterAuthToken   string `env:"PROXY_HTTP_API_AUTH_TOKEN" as:"srs-secret" reload:"true" help:"that token; origins send it as a bearer token or in the registration path"`
 
+	HooksOnPublish   []string `env:"PROXY_HOOKS_ON_PUBLISH" as:"hook-urls" reload:"true" help:"URLs, with spaces between them, that must admit each publisher, as at the proxy of SRS 8"`
+	HooksOnPlay      []string `env:"PROXY_HOOKS_ON_PLAY" as:"hook-urls" reload:"true" help:"URLs that must admit each viewer"`
+	HooksOnUnpublish []string `env:"PROXY_HOOKS_ON_UNPUBLISH" as:"hook-urls" reload:"true" help:"URLs that hear of each publisher's end"`
+	HooksOnStop      []string `env:"PROXY_HOOKS_ON_STOP" as:"hook-urls" reload:"true" help:"URLs that hear of each viewer's end"`
+
 	ServeAlone     bool          `flag:"serve-alone" env:"PROXY_SERVE_ALONE" default:"false" help:"without a majority, or without Redis, still serve this peer's encoders and their viewers, but begin no guarded show; for two hosts; set it on all peers"`
 	ReadyGrace     time.Duration `flag:"ready-grace" env:"PROXY_READY_GRACE" default:"15s" help:"time without a majority, or without Redis, before /readyz fails; 0: never"`
 	OriginTTL      time.Duration `flag:"origin-ttl" env:"PROXY_ORIGIN_SERVER_TTL" default:"30s" as:"timeout" help:"time without a heartbeat before an origin is probed; it is down if the probe fails"`

@@ -20,7 +20,7 @@ var (
 )
 
 // readDotEnv reads the settings in an optional file of NAME=value lines. Other programs may share
-// the file, so an unknown name causes at most a warning.
+// the file. Of the unknown names, it returns only those that start with PROXY_; see [Config.checkVariables].
 func (c *Config) readDotEnv(path string) (map[string]given, error) {
 	content, err := textfile.Read(path)
 	if errors.Is(err, fs.ErrNotExist) || isDir(path) { // Python's environments are often called .env
@@ -43,8 +43,18 @@ func (c *Config) readDotEnv(path string) (map[string]given, error) {
 		}
 		value := given{name: strings.TrimSpace(found[1]), place: place}
 		i := slices.IndexFunc(settings, func(s Setting) bool { return s.Env == value.name })
+		if i < 0 && isProxyVariable(value.name) {
+			value.text, err = dotEnvValue(found[2], Setting{})
+			if err != nil {
+				value.text = found[2]
+			}
+
+			values[value.name] = value
+
+			continue
+		}
 		if i < 0 {
-			c.warnIgnored(value, settings)
+			c.warnIgnored(value)
 			continue
 		}
 		value.text, err = dotEnvValue(found[2], settings[i])
@@ -78,27 +88,11 @@ func dotEnvValue(raw string, s Setting) (string, error) {
 }
 
 // warnIgnored warns of a variable that has no effect, if it seems to be meant for this program.
-func (c *Config) warnIgnored(v given, settings []Setting) {
-	if v.name == sessionTTLVariable {
-		c.warn("%s: %s", v.place, sessionTTLWarning)
-		return
-	}
-
+func (c *Config) warnIgnored(v given) {
 	if runtimeName.MatchString(v.name) {
 		c.warn("%s: %s is read only from the environment of the process", v.place, shownKey(v.name))
 	}
-	if len(c.Warnings) == maxWarnings || !strings.Contains(strings.ToUpper(v.name), "PROXY_") {
-		return
+	if len(c.Warnings) < maxWarnings && strings.Contains(strings.ToUpper(v.name), variablePrefix) {
+		c.warn("%s: unknown variable %s%s", v.place, shownKey(v.name), suggestVariable(v.name))
 	}
-	var names []string
-	for _, s := range settings {
-		if strings.EqualFold(v.name, "PROXY_"+strings.ReplaceAll(s.Flag, "-", "_")) && s.Env != "" {
-			c.warn("%s: unknown variable %s (did you mean %q?)", v.place, v.name, s.Env)
-			return
-		}
-		if s.Env != "" {
-			names = append(names, s.Env)
-		}
-	}
-	c.warn("%s: unknown variable %s%s", v.place, shownKey(v.name), suggest(v.name, names))
 }

@@ -18,6 +18,8 @@ type Source struct {
 	Flags map[string]string // see GivenFlags
 	Env   Env
 	File  string // optional
+
+	Environ []string // all of Env, as NAME=VALUE, to find unknown variables; optional
 }
 
 // given is the text of a setting and its source.
@@ -58,10 +60,16 @@ func (src Source) Load() (*Config, error) {
 	for name, value := range c.values {
 		c.places[name] = value.place
 	}
-	c.warnOfSessionTTL(src.Env)
+
+	err = c.checkVariables(src, dotenv)
+	if err != nil {
+		return nil, err
+	}
+
 	c.useRedisLink(src.Env)
 	err = c.validate()
 	if err == nil {
+		c.addHooksOfVariables()
 		c.digestSections()
 	}
 	return c, c.Locate(err)

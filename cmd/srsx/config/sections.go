@@ -126,8 +126,8 @@ func (h Hooks) check() error {
 	if fail := strings.ToLower(h.Fail); fail != "" && fail != "open" && fail != "closed" {
 		return fmt.Errorf("fail: %q is neither open nor closed", h.Fail)
 	}
-	if !slices.Contains([]string{"", "srsx", "srs", "old-srs"}, strings.ToLower(h.Format)) {
-		return fmt.Errorf("format: %q is not srsx, srs or old-srs", h.Format)
+	if !slices.Contains([]string{"", "srsx", "srs", "old-srs", "srs-proxy"}, strings.ToLower(h.Format)) {
+		return fmt.Errorf("format: %q is not srsx, srs, old-srs or srs-proxy", h.Format)
 	}
 	if !slices.Contains([]string{"", "valid", "any"}, strings.ToLower(h.Certificate)) {
 		return fmt.Errorf("certificate: %q is neither valid nor any", h.Certificate)
@@ -143,6 +143,7 @@ func (h Hooks) Config() hook.Config {
 		OnPublish: h.OnPublish, OnPlay: h.OnPlay, OnUnpublish: h.OnUnpublish, OnStop: h.OnStop,
 		Timeout: h.Timeout, Cache: h.Cache, FailOpen: strings.EqualFold(h.Fail, "open"),
 		SRSFormat: isOldSRS || strings.EqualFold(h.Format, "srs"), OldSRS: isOldSRS,
+		SRSProxyFormat: strings.EqualFold(h.Format, "srs-proxy"),
 		AnyCertificate: strings.EqualFold(h.Certificate, "any"),
 	}
 }

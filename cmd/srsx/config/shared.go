@@ -182,6 +182,9 @@ func (c *Config) With(s *Shared) (*Config, error) {
 	if s.Has("access") {
 		next.ClientAccess = s.config.ClientAccess
 	}
+	if s.Has("hooks") {
+		next.addHooksOfVariables()
+	}
 	if s.Has("regions") {
 		next.regions = s.config.regions
 	}

@@ -50,6 +50,7 @@ func syntaxOf(tag string) syntax {
 		"streamid":    secret(srt.CheckStreamID), // it may hold a key
 		"path-secret": secret(checkPathSegment),
 		"srs-secret":  srsSecret(),
+		"hook-urls":   hookURLs(),
 		"key":         secret(checkKey),
 
 		"[]string":   {parse: listOf(acceptAny), allowEmpty: true},

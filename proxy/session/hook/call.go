@@ -113,9 +113,15 @@ func (h *Hooks) callOf(action string, id uint64, r proxy.Request) call {
 	if r.Query != "" {
 		c.Param = "?" + r.Query
 	}
-	if config := h.config.Load(); config.SRSFormat {
+
+	config := h.config.Load()
+	if config.SRSFormat {
 		c.writeAsSRS(&r, config)
 	}
+	if config.SRSProxyFormat {
+		c.writeAsSRSProxy(&r)
+	}
+
 	return c
 }
 
@@ -127,6 +133,9 @@ func (h *caller) send(ctx context.Context, config *Config, to string, c call) er
 	client := h.client
 	if config.AnyCertificate {
 		client = h.unverified
+	}
+	if config.SRSProxyFormat {
+		client = &http.Client{Transport: client.Transport} // it follows redirects
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, config.Timeout)

@@ -38,6 +38,8 @@ type Config struct {
 	SRSFormat bool
 	// OldSRS makes SRSFormat name an HLS viewer's stream as SRS did before 7.0.176: cam.m3u8 for cam.
 	OldSRS bool
+	// SRSProxyFormat writes the fields, and follows redirects, as SRS's own proxy does. It excludes SRSFormat.
+	SRSProxyFormat bool
 	// AnyCertificate accepts any certificate of an https URL, as SRS does.
 	AnyCertificate bool
 	// CheckAddr may refuse an address, after a name has been resolved; default: all are allowed.

@@ -440,3 +440,30 @@ func TestFormatOfSRSAdmitsOnlyOnItsYes(t *testing.T) {
 		}
 	}
 }
+
+func TestFormatOfSRSProxy(t *testing.T) {
+	for _, test := range []struct {
+		protocol          lb.Protocol
+		host, query, want string
+	}{
+		{lb.RTMP, "tv.example", "b=1&a=2", "tv.example tv.example/live/cam rtmp://tv.example/live ?b=1&a=2"},
+		{lb.RTMP, "10.0.0.1", "vhost=tv", "tv tv/live/cam rtmp://10.0.0.1/live ?vhost=tv"},
+		{lb.HTTP, "10.0.0.1:8080", "b=1&a=x%20y", "__defaultVhost__ /live/cam http://10.0.0.1/live ?a=x+y&b=1"},
+		{lb.HTTP, "localhost", "domain=tv.example", "tv.example tv.example/live/cam http://tv.example/live ?domain=tv.example"},
+		{lb.RTC, "tv.example", "", "tv.example tv.example/live/cam http://tv.example/live "},
+		{lb.SRT, "", "b=1&a=2", "__defaultVhost__ /live/cam srt://localhost/live ?b=1&a=2"},
+	} {
+		s := newServer(t, respond(200, "0"))
+		r := request(nil)
+		r.Protocol = test.protocol
+		r.Host = test.host
+		r.Query = test.query
+
+		_, _ = open(t, hook.Config{OnPlay: []string{s.URL}, SRSProxyFormat: true}).Admit(t.Context(), 1, r)
+
+		call := s.calls("on_play")[0]
+		if got := call["vhost"] + " " + call["stream_url"] + " " + call["tcUrl"] + " " + call["param"]; got != test.want {
+			t.Errorf("%s at %q with %q: %s; want %s", test.protocol, test.host, test.query, got, test.want)
+		}
+	}
+}

@@ -71,9 +71,17 @@ func Run(args ...string) (code int, stdout, stderr string) { return RunEnv(nil, 
 func RunEnv(env map[string]string, args ...string) (code int, stdout, stderr string) {
 	var out, errs bytes.Buffer
 	code = Main(context.Background(), command.Process{
-		Args: append([]string{"srsx"}, args...), Env: Env(env), Stdout: &out, Stderr: &errs,
+		Args: append([]string{"srsx"}, args...), Env: Env(env), Environ: environOf(env), Stdout: &out, Stderr: &errs,
 	})
 	return code, out.String(), errs.String()
+}
+
+func environOf(env map[string]string) (environ []string) {
+	for name, value := range env {
+		environ = append(environ, name+"="+value)
+	}
+
+	return environ
 }
 
 // Run runs a command against the peer.

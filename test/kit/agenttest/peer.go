@@ -81,7 +81,7 @@ func launch(t *testing.T, o Options) *Peer {
 	ctx, cancel := context.WithCancel(context.Background())
 	go func() {
 		defer close(p.Done)
-		p.code = Main(ctx, command.Process{Args: args, Env: Env(env), Stdout: p.Stdout, Stderr: p.Log, Signals: p.Signals, CheckTimeout: o.CheckTimeout})
+		p.code = Main(ctx, command.Process{Args: args, Env: Env(env), Environ: environOf(env), Stdout: p.Stdout, Stderr: p.Log, Signals: p.Signals, CheckTimeout: o.CheckTimeout})
 	}()
 	expectedPanics := panics.Count() + o.Panics
 	t.Cleanup(func() {
