@@ -10,13 +10,13 @@ func TestAdoptKeepsTheAddressesOfMediaMTX(t *testing.T) {
 
 	runAdoptCases(t, "mediamtx.yml", []adoptCase{
 		{
-			name: "defaults", text: "---\n# mine\nnovelThing: 1\npaths:\n  all_others:\n...\n",
+			name: "defaults", text: "---\n# mine\nnovelTimeout: 1\npaths:\n  all_others:\n...\n",
 			peer: []string{
 				"rtmp: 1935 http: 8888 api: 8889 rtc: 8189 srt: 8890 rtsp: 8554", "origin-pages: true", "access: {}",
 				"kind: mediamtx, address: 127.0.0.1, rtmp: 21935, rtsp: 28554, http: 28888, rtc: 28189, api_auth: \"srsx:X\", api: [28889, 29997], srt: 28890}",
 			},
-			origin: []string{"api: true apiAddress: 127.0.0.1:29997", "webrtcLocalUDPAddress: 127.0.0.1:28189", "novelThing: 1 paths: all_others:"},
-			report: []string{"!RTSP clients stay", "rtsp-udp", "multicast", "QUIC clients stay"},
+			origin: []string{"api: true apiAddress: 127.0.0.1:29997", "webrtcLocalUDPAddress: 127.0.0.1:28189", "novelTimeout: 1 paths: all_others:"},
+			report: []string{"!RTSP clients stay", "rtsp-udp", "multicast", "MTX_MOQ"},
 		},
 		{name: "RTSP stays", text: "paths:", flags: "-keep-rtsp", peer: []string{"!rtsp:"}, report: []string{"RTSP clients stay at MediaMTX, :8554"}},
 		{

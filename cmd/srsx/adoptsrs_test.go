@@ -18,13 +18,13 @@ func TestAdoptKeepsTheAddressesOfSRS(t *testing.T) {
 	runAdoptCases(t, "conf/srs.conf", []adoptCase{
 		{
 			name: "defaults",
-			text: "listen 1935; novel_thing a { b c; }\nhttp_api { enabled on; } http_server { enabled on; } rtc_server { enabled on; } srt_server { enabled on; }",
+			text: "listen 1935; novel_timeout a { b c; }\nhttp_api { enabled on; } http_server { enabled on; } rtc_server { enabled on; } srt_server { enabled on; }",
 			peer: []string{
 				"rtmp: 1935 http: 8080 api: 1985 rtc: 8000 srt: 10080", `system-api: "127.0.0.1:12025"`, "origin-pages: true", "access: {}", "!hide-clients",
 				"{id: origin-1, kind: srs, address: 127.0.0.1, rtmp: 21935, http: 28080, api: 21985, rtc: 28000, srt: 30080, max_connections: 1000}",
 			},
-			origin: []string{"listen 127.0.0.1:21935; novel_thing a { b c; }", "http_server { listen 127.0.0.1:28080; enabled on; }", "listen 30080;"},
-			report: []string{"callers on other hosts need one", "UDP port 30080"},
+			origin: []string{"listen 127.0.0.1:21935; novel_timeout a { b c; }", "http_server { listen 127.0.0.1:28080; enabled on; }", "listen 30080;"},
+			report: []string{"all callers need one", "UDP port 30080"},
 		},
 		{
 			name: "it opens no new port",
@@ -114,7 +114,7 @@ func TestAdoptMovesTheGuardsOfSRS(t *testing.T) {
 		{name: "no rules", text: security(""), peer: []string{"publish: - {allow: none} play: - {allow: none}"}},
 		{name: "off", text: withVHost("security { deny play all; }"), peer: []string{"access: {}"}},
 		{
-			name: "no variable turns it off", text: security("deny play all;"), env: map[string]string{"SRS_VHOST_SECURITY_ENABLED": "off"},
+			name: "no variable turns it off at SRS 7", text: security("deny play all;"), flags: "-server-version 7", env: map[string]string{"SRS_VHOST_SECURITY_ENABLED": "off"},
 			peer: []string{"play: - {allow: none}"},
 		},
 		{

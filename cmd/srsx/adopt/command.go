@@ -3,7 +3,7 @@
 //
 // One rule decides every detail: a client that was refused must still be refused, also at the moved origin. A guard
 // moves to the peer, or stays where it still works, or ends the command with an error. A table for each product
-// classifies its keys, and any other key is reported. Start reading at newPlan.
+// classifies its keys, and any other key ends the command unless it is plainly harmless. Start reading at newPlan.
 package adopt
 
 import (
@@ -27,7 +27,8 @@ import (
 const description = "It reads srs.conf or mediamtx.yml, and changes nothing. " +
 	"It prints a configuration with which a peer takes over the server's addresses, rules and hooks. " +
 	"On standard error, it prints what it cannot carry over, with the dangers first, the lines to change in the server's file, and the next steps.\n" +
-	"It fails if it cannot translate a guard. Run it with the server's `SRS_` or `MTX_` variables, if the server has any."
+	"It fails if it cannot translate a guard, and at an unknown key or variable that may be one. " +
+	"Run it with the server's `SRS_` or `MTX_` variables, if the server has any."
 
 const examples = `srsx adopt /usr/local/srs/conf/srs.conf
 srsx adopt mediamtx.yml -o srsx.yaml -copy origin.yml
@@ -41,12 +42,15 @@ func Command(p command.Process) *cli.Command {
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "o", Usage: "write the peer's configuration to this new file"},
 			&cli.StringFlag{Name: "copy", Usage: "write the server's configuration, with the changes, to this new file"},
+			&cli.StringFlag{Name: "firewall", Usage: "write rules for nft, by which only -peers reach the origin, to this new file"},
 			&cli.StringFlag{Name: "dir", Usage: "folder in which the server starts (default: that of FILE, or the one above conf)"},
 			&cli.StringFlag{Name: "origin-ip", Value: "127.0.0.1", Usage: "address to which the server moves; another one needs -peers"},
 			&cli.StringFlag{Name: "peers", Usage: "addresses or networks from which the peers reach -origin-ip, with commas"},
 			&cli.StringFlag{Name: "server-version", Usage: "version of the server, such as 5 or 1.17.1 (default: all that know the keys of FILE)"},
 			&cli.BoolFlag{Name: "keep-hooks", Usage: "leave a hook that cannot move at the server; only if it ignores the client's address"},
-			&cli.BoolFlag{Name: "keep-rtsp", Usage: "leave RTSP at MediaMTX, without the peer's keys and failover"},
+			&cli.BoolFlag{Name: "keep-rtsp", Usage: "leave RTSP at the server, without the peer's keys and failover"},
+			&cli.BoolFlag{Name: "keep-moq", Usage: "leave Media over QUIC on at MediaMTX, without the peer's keys and failover"},
+			&cli.StringFlag{Name: "harmless", Usage: "unknown keys and variables that judge no address and open no port, with commas"},
 		},
 		Action: command.WithArgs(func(args *cli.Context) error { return run(args, p) }),
 	}
@@ -62,6 +66,8 @@ type options struct {
 	peers     inet.Networks // as the origin sees them; the first is 127.0.0.1
 	keepHooks bool
 	keepRTSP  bool
+	keepMoQ   bool
+	harmless  []string // unknown keys and variables
 
 	serverVersion string // one to three numbers, or empty
 }
@@ -70,7 +76,13 @@ var versionFlag = regexp.MustCompile(`^(\d{1,3}(\.\d{1,3}){0,2})?$`)
 
 func readOptions(args *cli.Context, p command.Process) (o options, err error) {
 	o = options{path: args.Args().First(), dir: args.String("dir"), env: p.Env, keepHooks: args.Bool("keep-hooks"), keepRTSP: args.Bool("keep-rtsp")}
-	o.environ = slices.Sorted(slices.Values(p.Environ))
+	o.keepMoQ = args.Bool("keep-moq")
+	o.harmless = strings.Fields(strings.ReplaceAll(args.String("harmless"), ",", " "))
+	o.environ = slices.DeleteFunc(slices.Sorted(slices.Values(p.Environ)), func(variable string) bool {
+		name, value, _ := strings.Cut(variable, "=")
+
+		return config.IsOfKubernetes(name, value)
+	})
 
 	o.serverVersion = strings.TrimPrefix(args.String("server-version"), "v")
 	if !versionFlag.MatchString(o.serverVersion) {
@@ -132,7 +144,7 @@ func run(args *cli.Context, process command.Process) error {
 		origin.mode = peer.mode
 	}
 
-	err = create(peer, origin)
+	err = create(peer, origin, output{path: args.String("firewall"), text: p.firewall(), mode: 0o644})
 	if err != nil {
 		return err
 	}

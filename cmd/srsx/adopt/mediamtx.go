@@ -55,6 +55,7 @@ func (p *plan) adoptMediaMTX() error {
 	if f.refusesOtherSites("hls") || f.refusesOtherSites("webrtc") {
 		f.settings.add("strict-cors", "true")
 	}
+	f.turnOffMoQ()
 	f.carryTrustedProxies()
 	f.writeUsers()
 	f.closeTwins()
@@ -180,6 +181,29 @@ func (f *mtxFile) reachAPI() []string {
 	f.origin.add("api_auth", login...)
 
 	return []string{strconv.Itoa(int(old.port))}
+}
+
+// keepsMoQ reports whether Media over QUIC stays on. MediaMTX does not start without it if its Web UI uses it.
+func (f *mtxFile) keepsMoQ() bool {
+	return f.keepMoQ || (f.isOn("ui") && f.text("uiLiveProtocol") == "moq")
+}
+
+// turnOffMoQ closes the ports that MediaMTX opens by default, and that no peer can take over.
+func (f *mtxFile) turnOffMoQ() {
+	if !f.isOn("moq") || f.keepsMoQ() {
+		return
+	}
+
+	if f.surelyHas("moq") {
+		f.change("moq", "false")
+		f.note("The copy turns off Media over QUIC, by which clients would get past the peer.", "If your clients need it, add -keep-moq.")
+
+		return
+	}
+
+	f.variables = append(f.variables, "MTX_MOQ='no'") // an earlier version refuses the key, but ignores the variable
+	f.danger("From version 1.19 on, Media over QUIC is on by default. Clients get past the peer by it, at ports 8892 and 8893.",
+		"Start MediaMTX with MTX_MOQ=no. Or name its version with -server-version, and the copy turns it off.")
 }
 
 func (f *mtxFile) refusesOtherSites(protocol string) bool {

@@ -49,7 +49,7 @@ func (f *mtxFile) judgeKeys() error {
 		first = "1.6"
 	}
 
-	err := f.chooseVersions(f.all, first, "1.20")
+	err := f.chooseVersions(f.all, first, "1.23")
 	if err != nil {
 		return err
 	}

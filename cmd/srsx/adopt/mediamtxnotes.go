@@ -47,8 +47,10 @@ func (f *mtxFile) noteSidePorts() {
 		switch key {
 		case "rtsp":
 			return strconv.FormatBool(f.keepRTSP && f.serves(key))
-		case "moq", "playback":
-			return strconv.FormatBool(f.mayHave(key) && f.serves(key))
+		case "moq":
+			return strconv.FormatBool(f.keepsMoQ() && f.isOn(key))
+		case "playback", "ui":
+			return strconv.FormatBool(f.isOn(key))
 		case "moqHTTP2Address", "moqHTTP3Address": // 1.19.0 has the same defaults under other names
 			return cmp.Or(f.text(strings.Replace(key, "HTTP", "HTTPS", 1)), f.text(key), f.defaultOf(key))
 		default:

@@ -51,7 +51,7 @@ func (p *plan) noteTheHost() {
 		p.danger("The copy lacks these variables: "+strings.Join(kept, ", ")+".", "Set them at every origin, or it runs with the defaults.")
 	}
 	if len(p.variables) > 0 {
-		p.note("Some variables of the server would undo the changes of its file.", "Change them before the switch. They are listed below, after those changes.")
+		p.note("Some variables of the server would undo the changes of its file, or are missing.", "Change them before the switch. They are listed below.")
 	}
 
 	for _, flag := range lb.OverTCP.Names() {
@@ -67,7 +67,7 @@ func (p *plan) noteTheHost() {
 			"If you do not trust them all, set token and register-token in the peer's file, and give the origin a host of its own.")
 	} else {
 		p.danger("The origin listens at "+p.originIP.String()+", ports "+ports+". The peer's keys, rules and hooks do not apply there.",
-			"Let only the peers reach this origin, by its firewall.")
+			"Let only the peers reach this origin. -firewall FILE writes the rules; load them at that host with nft -f FILE.")
 	}
 
 	if found := localURL.FindStringSubmatch(p.file.whole()); found != nil && !p.originIP.IsLoopback() {

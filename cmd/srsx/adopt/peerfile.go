@@ -54,7 +54,7 @@ func (p *plan) peerFile() string {
 
 	fmt.Fprintf(&b, "# Written by srsx adopt, from %s.\n", command.Printable(p.path))
 	section("# The addresses that clients use.", "", p.listenerFields()...)
-	section("# The console and the commands. Set register-token before you open this port to other hosts.", "", `system-api: "127.0.0.1:12025"`)
+	section("# The console and the commands. Before you open this port to other hosts, set token, and register-token for their origins.", "", `system-api: "127.0.0.1:12025"`)
 	section("# From the settings of "+p.product+".", "", p.settings...)
 
 	if len(p.publish)+len(p.play) == 0 {

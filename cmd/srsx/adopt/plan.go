@@ -26,6 +26,7 @@ type plan struct {
 	file      *source
 	variables []string // changes of the server's environment, as NAME=VALUE or "unset NAME"
 	inherited []string // the names of the variables that it reads
+	unknown   []given  // keys and variables that the table lacks
 	notes     []note
 
 	hasNewSecrets bool // the copy has passwords that the file lacks
@@ -86,6 +87,11 @@ func planFor(o options, file *source) (p *plan, err error) {
 	} else {
 		err = p.adoptSRS()
 	}
+	if err != nil {
+		return nil, err
+	}
+
+	err = p.judgeUnknown()
 	if err != nil {
 		return nil, err
 	}

@@ -124,9 +124,18 @@ func (p *plan) reportSecondOrigin(r *report, peerFile string) {
 	if p.keepHooks {
 		again += " -keep-hooks"
 	}
+	if p.keepRTSP {
+		again += " -keep-rtsp"
+	}
+	if p.keepMoQ {
+		again += " -keep-moq"
+	}
+	if len(p.harmless) > 0 {
+		again += " -harmless " + command.ShellQuote(strings.Join(p.harmless, ","))
+	}
 
 	r.paragraph("", "Run adopt on the unchanged file again, with the same variables. ORIGIN is the private address of the new host, and PEER is that of the peer.")
-	r.commands(again+" -origin-ip ORIGIN -peers PEER -copy "+command.ShellQuote(second)+" | tail -n 1 >>"+peerFile, "srsx reload")
-	r.paragraph("", "Start %s on that host with %s. Its firewall must let only the peer reach the ports in that file.", p.product, second)
+	r.commands(again+" -origin-ip ORIGIN -peers PEER -copy "+command.ShellQuote(second)+" -firewall origin-2.nft | tail -n 1 >>"+peerFile, "srsx reload")
+	r.paragraph("", "On that host, run nft -f origin-2.nft, so that only the peer reaches the origin. Then start %s with %s.", p.product, second)
 	r.WriteString("\n")
 }

@@ -18,7 +18,8 @@ type srsPlanner struct {
 	unended  []*directive // those that lack their semicolon
 	rtmpPort string       // at the moved origin
 
-	hasPlayHook bool // on_play has moved to the peer
+	hasPlayHook bool     // on_play has moved to the peer
+	widePorts   []string // of SRT and RTSP, if the origin opens them at all addresses
 }
 
 func (p *plan) adoptSRS() error {
@@ -39,8 +40,8 @@ func (p *plan) adoptSRS() error {
 	p.dir = p.resolve(s.value("work_dir")) // SRS changes to it after it has read the includes
 
 	steps := []func() error{
-		s.readVHosts, s.checkRole, s.moveRTMP, s.moveHTTP, s.moveAPI, s.moveRTC, s.moveSRT, s.keepFamilies,
-		s.moveGuards, s.checkMounts, s.carryTrust,
+		s.readVHosts, s.checkRole, s.moveRTMP, s.moveHTTP, s.moveAPI, s.moveRTC, s.moveSRT, s.moveRTSP, s.keepFamilies,
+		s.checkSecurityVariables, s.moveGuards, s.checkMounts, s.carryTrust,
 	}
 	for _, step := range steps {
 		err = step()
@@ -59,6 +60,9 @@ func (p *plan) adoptSRS() error {
 	return nil
 }
 
+// rtmpListenVariable wins over SRS_LISTEN, at the later versions of SRS 7 and at SRS 8.
+const rtmpListenVariable = "SRS_RTMP_LISTEN"
+
 // variable returns the name of the variable that overrides a path such as http_api.listen, and its words.
 func (s *srsPlanner) variable(path string) (name string, words []string) {
 	if !s.readsVariables() {
@@ -66,6 +70,10 @@ func (s *srsPlanner) variable(path string) (name string, words []string) {
 	}
 
 	path = strings.TrimPrefix(path, "rtmp.") // that block has kept the older variables
+	if value, _ := s.env(rtmpListenVariable); path == "listen" && value != "" && s.mayHave("rtmp.listen") {
+		return rtmpListenVariable, strings.Fields(value)
+	}
+
 	name = "SRS_" + strings.ToUpper(strings.ReplaceAll(path, ".", "_"))
 	value, _ := s.env(name)
 
@@ -197,7 +205,7 @@ func (s *srsPlanner) checkRole() error {
 
 func (s *srsPlanner) moveRTMP() error {
 	block := ""
-	if s.root.get("rtmp.listen") != nil { // later versions of SRS 7
+	if s.root.get("rtmp.listen") != nil && s.root.get("listen") == nil { // from 7.0.64 on; the older form wins
 		block = "rtmp"
 	}
 
@@ -215,6 +223,11 @@ func (s *srsPlanner) moveRTMP() error {
 		listen += " 127.0.0.1:" + s.rtmpPort // for its own ingest and transcoder
 	}
 	s.change(block, listen)
+
+	older, _ := s.env("SRS_LISTEN")
+	if name, _ := s.variable("listen"); name == rtmpListenVariable && older != "" { // an earlier version would read it
+		s.variables = append(s.variables, "unset SRS_LISTEN")
+	}
 
 	if s.anyVHostHas("transcode", "exec") {
 		s.origin.add("tcurl_port", s.rtmpPort)
@@ -301,9 +314,8 @@ func (s *srsPlanner) moveAPI() error {
 
 func (s *srsPlanner) carryLogin(port string) error {
 	if !s.isOn("http_api.auth") {
-		s.note("SRS's API had no login. At a peer, callers on other hosts need one, and so does an application or a reverse proxy that passes "+
-			"calls on with X-Forwarded-For or its own Host. WebRTC clients do not.",
-			`For those, add origin-api-auth: "USER:PASSWORD" to the peer's file, and give them that login. Or let them call the origin at `+s.atOrigin(port)+".")
+		s.note("SRS's API had no login. At a peer, all callers need one, also those on this host. WebRTC clients do not.",
+			`Add origin-api-auth: "USER:PASSWORD" to the peer's file, and give your programs that login. Or let them call the origin at `+s.atOrigin(port)+".")
 
 		return nil
 	}
@@ -324,9 +336,12 @@ func (s *srsPlanner) carryLogin(port string) error {
 	return nil
 }
 
-// moveUDP gives the origin another port, and returns the old address. Before 7.0.67, SRS takes only a number
+// bindsAllPorts reports whether SRS takes an address for WebRTC, SRT and RTSP. Before 7.0.67, it takes only a number
 // there, and listens at all its addresses.
-func (s *srsPlanner) moveUDP(path string) (old address, port string, err error) {
+func (s *srsPlanner) bindsAllPorts() bool { return s.oldest.Has(kind.Version{7, 0, 67}) }
+
+// moveListener gives the origin another port for one of those, and returns the old address.
+func (s *srsPlanner) moveListener(path string) (old address, port string, err error) {
 	addresses, err := s.addresses(path + ".listen")
 	if err != nil {
 		return old, "", err
@@ -337,7 +352,11 @@ func (s *srsPlanner) moveUDP(path string) (old address, port string, err error) 
 	}
 
 	port = s.movedPort(addresses[0])
-	s.change(path, "listen "+port)
+	if s.bindsAllPorts() {
+		s.change(path, "listen "+s.atOrigin(port))
+	} else {
+		s.change(path, "listen "+port)
+	}
 
 	old = addresses[0]
 	old.isIPv6 = old.isIPv6 || slices.Contains(addresses, address{port: old.port, isIPv6: true})
@@ -350,7 +369,7 @@ func (s *srsPlanner) moveRTC() error {
 		return nil
 	}
 
-	old, port, err := s.moveUDP("rtc_server")
+	old, port, err := s.moveListener("rtc_server")
 	if err != nil {
 		return err
 	}
@@ -394,7 +413,7 @@ func (s *srsPlanner) moveSRT() error {
 		return nil
 	}
 
-	old, port, err := s.moveUDP("srt_server")
+	old, port, err := s.moveListener("srt_server")
 	if err != nil {
 		return err
 	}
@@ -407,8 +426,30 @@ func (s *srsPlanner) moveSRT() error {
 		}
 	}
 
-	s.danger("SRS opens its new SRT port at all addresses of its host, so a key that you add to the peer later does not protect it.",
-		"Keep UDP port "+port+" closed in your firewall.")
+	if !s.bindsAllPorts() {
+		s.widePorts = append(s.widePorts, "UDP port "+port)
+	}
+
+	return nil
+}
+
+// moveRTSP gives the peer the port of RTSP. SRS has only players there, and only TCP.
+func (s *srsPlanner) moveRTSP() error {
+	if !s.isOn("rtsp_server") || s.keepRTSP {
+		return nil
+	}
+
+	old, port, err := s.moveListener("rtsp_server")
+	if err != nil {
+		return err
+	}
+
+	s.listen("rtsp", old)
+	s.settings.add("rtsp-udp", "off")
+	s.origin.add("rtsp", port)
+	if !s.bindsAllPorts() {
+		s.widePorts = append(s.widePorts, "TCP port "+port)
+	}
 
 	return nil
 }

@@ -16,6 +16,8 @@ type directive struct {
 	children []*directive
 	strays   int // the last arguments, which are on later lines than the first
 
+	variable string // that stands for the directive, which then has no file
+
 	file       *source
 	start, end int // offsets in the file; end is after the semicolon or the closing brace
 	argsStart  int
@@ -59,8 +61,14 @@ func (d *directive) ownArgs() []string { return d.args[:len(d.args)-d.strays] }
 // isOn reports whether a block has "enabled on". To SRS, yes and true mean off.
 func (d *directive) isOn() bool { return d.get("enabled").arg(0) == "on" }
 
-// place returns FILE:LINE.
-func (d *directive) place() string { return d.file.placeAt(d.start) }
+// place returns FILE:LINE, or the name of the variable.
+func (d *directive) place() string {
+	if d.variable != "" {
+		return d.variable
+	}
+
+	return d.file.placeAt(d.start)
+}
 
 func (s *source) placeAt(offset int) string {
 	return fmt.Sprintf("%s:%d", s.path, textfile.LineAt([]byte(s.text), offset))

@@ -38,8 +38,16 @@ func (s *srsPlanner) moveGuards() (err error) {
 		s.note("Before 5.0.202 and 6.0.104, SRS applied security only to RTMP. The peer applies it to all protocols.", "With such an SRS, check that the rules admit your other clients.")
 	}
 
-	if hasMovedGuard || len(s.publish)+len(s.play) > 0 {
+	hasLostGuards := hasMovedGuard || len(s.publish)+len(s.play) > 0
+	mustStayOpen := s.keepRTSP && s.isOn("rtsp_server")
+	isClosed := hasLostGuards || (len(s.widePorts) > 0 && len(s.sites) > 0 && !mustStayOpen)
+	if isClosed {
 		s.admitOnlyPeers()
+	}
+
+	if len(s.widePorts) > 0 && (!isClosed || !judgesAllProtocols) {
+		s.danger("SRS opens "+strings.Join(s.widePorts, " and ")+" at all addresses of its host, where the peer's keys do not apply.",
+			"Keep that closed in your firewall. From SRS 7.0.67 on, name the version with -server-version, and adopt closes it.")
 	}
 
 	return nil
@@ -51,7 +59,7 @@ func (s *srsPlanner) rulesFor(direction string) ([]rule, error) {
 	areEqual := true
 
 	for i, vhost := range s.sites {
-		rules, err := translateSecurity(vhost.get("security"), direction)
+		rules, err := translateSecurity(s.securityOf(vhost), direction)
 		if err != nil {
 			return nil, err
 		}
@@ -176,9 +184,9 @@ func (s *srsPlanner) refuseAppsNamedLikeVHosts() {
 // moveHooks moves the four hooks that a peer has, and reports whether one of them admits clients. The peer has one
 // set for all vhosts.
 func (s *srsPlanner) moveHooks() (hasMovedGuard bool, err error) {
-	hasDefault := slices.ContainsFunc(s.sites, func(vhost *directive) bool { return vhost.arg(0) == defaultVHost })
-	if variable, words := s.variable("vhost.http_hooks.enabled"); !hasDefault && slices.Contains(words, "on") {
-		return false, fmt.Errorf("%s also guards clients for which %s has no vhost; add vhost %s { } to that file", variable, s.path, defaultVHost)
+	err = s.requireDefaultVHost("vhost.http_hooks.enabled")
+	if err != nil {
+		return false, err
 	}
 
 	for _, vhost := range s.sites {
@@ -272,10 +280,13 @@ func (s *srsPlanner) keepUnequalHooks(vhost *directive, event string) error {
 		s.sites[0].arg(0), vhost.arg(0), event))
 }
 
-// admitOnlyPeers closes the origin, which has lost its guards. Loopback is not enough, because its SRT port is open
+// admitOnlyPeers closes the origin by its own rules. Loopback is not enough, because its SRT port may be open
 // at all addresses. By HTTP, SRS judges X-Forwarded-For, so the peer must not send that.
 func (s *srsPlanner) admitOnlyPeers() {
 	s.settings.add("hide-clients", "true")
+	for _, path := range securityPaths() {
+		s.unset(path)
+	}
 
 	var block strings.Builder
 	block.WriteString("security { enabled on;")

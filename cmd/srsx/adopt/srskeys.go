@@ -1,6 +1,7 @@
 package adopt
 
 import (
+	"cmp"
 	_ "embed"
 	"fmt"
 	"strings"
@@ -15,7 +16,7 @@ var srsKeys string
 func (s *srsPlanner) judgeKeys() error {
 	all := s.directivesIn(s.root, "")
 
-	last := "7"
+	last := "8"
 	if len(s.unended) > 0 {
 		last = "6.0.134" // later versions refuse such a line
 	}
@@ -60,10 +61,20 @@ func (s *srsPlanner) directivesIn(block *directive, prefix string) (all []given)
 		}
 
 		key := prefix + d.name
-		all = append(all, given{key: key, name: strings.TrimPrefix(key, "vhost."), value: d.arg(0), place: d.place()})
+		g := given{key: key, name: strings.TrimPrefix(key, "vhost."), value: d.arg(0), place: d.place()}
 		if _, isKnown := s.table.find(key); isKnown {
-			all = append(all, s.directivesIn(d, key+".")...)
+			all = append(all, g)
+			if d.strays == 0 { // else its block is that of the next line, which has no effect
+				all = append(all, s.directivesIn(d, key+".")...)
+			}
+
+			continue
 		}
+
+		if d.get("enabled").arg(0) != "off" {
+			g.value = cmp.Or(g.value, "on") // a block, or a directive without arguments
+		}
+		all = append(all, g)
 	}
 
 	if block.get("enabled").arg(0) == "off" {

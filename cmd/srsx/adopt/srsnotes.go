@@ -9,20 +9,22 @@ import (
 
 // noteTheRest names what stays at SRS, where the operator may not expect that.
 func (s *srsPlanner) noteTheRest() {
-	if s.isOn("rtsp_server") {
+	if s.isOn("rtsp_server") && s.keepRTSP {
 		s.noteSidePort("RTSP", s.value("rtsp_server.listen"))
-		s.note("If rules or hooks have moved to the peer, SRS refuses RTSP clients of other hosts.", "Turn off rtsp_server, and add rtsp: PORT and role: both to the peer's file.")
+		s.note("If rules or hooks have moved to the peer, SRS refuses RTSP clients of other hosts.", "Run adopt without -keep-rtsp.")
 	}
 
-	for _, caster := range s.root.all("stream_caster") {
-		ports := []string{caster.get("listen").arg(0)}
+	if s.value("http_api.auth.rtc_bearer_enabled") == "on" {
+		s.note("SRS still asks WebRTC clients for its token, which the peer passes on.", "Keep the role proxy.")
+	}
+
+	for _, caster := range s.casters() {
+		ports := []string{cmp.Or(s.values(caster, "listen")...)}
 		if caster.get("sip").isOn() {
 			ports = append(ports, cmp.Or(caster.get("sip.listen").arg(0), s.defaultOf("stream_caster.sip.listen")))
 		}
 
-		if caster.isOn() {
-			s.noteSidePort("stream_caster", ports...)
-		}
+		s.noteSidePort("stream_caster", ports...)
 	}
 
 	if s.isOn("exporter") {

@@ -44,7 +44,7 @@ func (s *srsPlanner) keepFamilies() error {
 // its rules for HTTP-FLV and RTMP judge the connection. So a host that they refuse may name no client.
 func (s *srsPlanner) carryTrust() error {
 	refusesThisHost := slices.ContainsFunc(s.sites, func(vhost *directive) bool {
-		return s.mountOf(vhost) != "" && !admits(playRules(vhost), hostnet.Loopback())
+		return s.mountOf(vhost) != "" && !admits(s.playRules(vhost), hostnet.Loopback())
 	})
 	hasHTTP := len(s.listeners["http"])+len(s.listeners["api"]) > 0
 
@@ -88,7 +88,7 @@ func (s *srsPlanner) checkMounts() error {
 			}
 
 			what := fmt.Sprintf("SRS also serves the HTTP-FLV of %s to a viewer that names %s", owner.arg(0), named.arg(0))
-			if admitsMore(playRules(named), playRules(owner)) {
+			if admitsMore(s.playRules(named), s.playRules(owner)) {
 				return fmt.Errorf("%s: %s, and the peer could apply the wrong rules. %s, or give both the same rules for play", owner.place(), what, remedy)
 			}
 			if mustWarn {
@@ -118,17 +118,27 @@ func (s *srsPlanner) remedyForMount(vhost *directive) string {
 	}
 }
 
+// casters returns the blocks stream_caster that are on. The variables of SRS 8 change each, or stand for one.
+func (s *srsPlanner) casters() []*directive {
+	all := s.root.all("stream_caster")
+	if len(all) == 0 {
+		all = []*directive{{name: "stream_caster"}}
+	}
+
+	return slices.DeleteFunc(all, func(caster *directive) bool { return !caster.isOn() && cmp.Or(s.values(caster, "enabled")...) != "on" })
+}
+
 func (s *srsPlanner) makesStreams() bool {
-	sources := s.root.all("stream_caster")
+	var sources []*directive
 	for _, vhost := range s.sites {
 		sources = slices.Concat(sources, vhost.all("ingest"), vhost.all("transcode"), vhost.all("exec"))
 	}
 
-	return slices.ContainsFunc(sources, (*directive).isOn)
+	return len(s.casters()) > 0 || slices.ContainsFunc(sources, (*directive).isOn)
 }
 
-func playRules(vhost *directive) []rule {
-	rules, _ := translateSecurity(vhost.get("security"), "play") // moveGuards has reported the error
+func (s *srsPlanner) playRules(vhost *directive) []rule {
+	rules, _ := translateSecurity(s.securityOf(vhost), "play") // moveGuards has reported the error
 
 	return rules
 }

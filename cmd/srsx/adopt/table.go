@@ -96,7 +96,7 @@ func (g given) isInUse(e entry) bool {
 
 // judge looks all that the server is given up in the table.
 func (p *plan) judge(all []given) error {
-	var unknown, advices []string
+	var advices []string
 	tied := make(map[string][]string) // names by advice
 
 	for _, g := range all {
@@ -107,7 +107,7 @@ func (p *plan) judge(all []given) error {
 
 		switch {
 		case !isKnown:
-			unknown = appendNew(unknown, g.name)
+			p.unknown = append(p.unknown, g)
 		case e.class == "error" && g.isInUse(e):
 			return fmt.Errorf("%s: %s", strings.TrimPrefix(g.place+": "+g.name, ": "), e.advice)
 		case e.advice != "" && g.isInUse(e):
@@ -116,9 +116,6 @@ func (p *plan) judge(all []given) error {
 		}
 	}
 
-	if len(unknown) > 0 {
-		p.danger("Not understood: "+strings.Join(unknown, ", ")+".", "These stay at the origin. Make sure that none opens a port or judges a client's address.")
-	}
 	for _, advice := range advices {
 		p.tie("You use "+strings.Join(tied[advice], ", ")+".", advice)
 	}

@@ -15,7 +15,6 @@ import (
 const variablePrefix = "PROXY_"
 
 var (
-	// serviceLink matches what Kubernetes sets for each Service whose name starts with proxy. See also isServiceLink.
 	serviceLink = regexp.MustCompile(`_(SERVICE_(HOST|PORT(_\w+)?)|PORT_\d+_(TCP|UDP|SCTP)(_(PROTO|PORT|ADDR))?)$`)
 	// quantity matches a name that stands for a time, a size or a port. Alone, such a value refuses no client.
 	quantity = regexp.MustCompile(`_(TIMEOUT|TTL|INTERVAL|DELAY|SIZE|BUFFERS?|THREADS|WORKERS|PORT|PID|VERSION)$`)
@@ -77,12 +76,15 @@ func (src Source) unknownVariables(dotenv map[string]given) map[string]given {
 		delete(all, s.Env)
 	}
 	maps.DeleteFunc(all, func(name string, v given) bool {
-		isOfKubernetes := serviceLink.MatchString(name) || isServiceLink(name, v.text)
-
-		return !isProxyVariable(name) || v.text == "" || isOfKubernetes
+		return !isProxyVariable(name) || v.text == "" || IsOfKubernetes(name, v.text)
 	})
 
 	return all
+}
+
+// IsOfKubernetes reports whether a variable is one of those that Kubernetes sets for each Service in a pod's namespace.
+func IsOfKubernetes(name, value string) bool {
+	return serviceLink.MatchString(name) || isServiceLink(name, value)
 }
 
 func isProxyVariable(name string) bool {

@@ -43,6 +43,7 @@ func SidePorts(setting func(key string) string) (ports []kind.SidePort) {
 
 	add(MoQ, "moq", "moqHTTPS2Address", "moqHTTPS3Address", "moqHTTP2Address", "moqHTTP3Address", "moqQUICAddress")
 	add("playback", "playback", "playbackAddress")
+	add("Web UI", "ui", "uiAddress")
 
 	return ports
 }
