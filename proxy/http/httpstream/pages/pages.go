@@ -191,6 +191,7 @@ func (s *Server) relay(w http.ResponseWriter, permit *proxy.Permit, r Request, o
 
 	inet.DropHopByHop(response.Header)
 	response.Header.Del("Server")
+	keepQuery(response.Header, r.URL)
 	if s.config.Gate.GuardsPlaying() && permit.Grant().By != proxy.ByPublic {
 		response.Header.Set("Cache-Control", "private, no-cache")
 	}
@@ -200,6 +201,18 @@ func (s *Server) relay(w http.ResponseWriter, permit *proxy.Permit, r Request, o
 	_, _ = io.Copy(w, response.Body) // the client sees from the length that the body is cut
 
 	return true
+}
+
+// keepQuery gives the client's own query back to a redirect that only adds a slash to the path. The origin has got
+// the query without its stream key, and the page reads that key from its address.
+func keepQuery(response http.Header, asked *url.URL) {
+	next, err := url.Parse(response.Get("Location"))
+	if err != nil || next.Host != "" || asked.ResolveReference(next).Path != asked.Path+"/" {
+		return
+	}
+
+	next.RawQuery = asked.RawQuery
+	response.Set("Location", next.String())
 }
 
 // requestTo returns false if the origin has no pages for the port of the request.
