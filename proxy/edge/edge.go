@@ -48,7 +48,6 @@ type Edge struct {
 	source Source
 	hub    *Hub
 	pulls  *Pulls[*hubStream]
-	isSolo bool // it serves a [Solo]
 }
 
 // NewEdge returns an edge. The caller must run [Edge.Run].

@@ -39,6 +39,6 @@ func (e *Edge) WatchEither(ctx context.Context, permit *proxy.Permit, first, sec
 func (p *Pulls[S]) hasMedia(req Request) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	entry := p.open[req.pullKey()]
+	entry := p.open[pullKey{stream: req.Stream, upstream: req.Upstream, variant: req.Variant, query: p.config.Query}]
 	return entry != nil && entry.hasMedia.Load()
 }

@@ -56,7 +56,7 @@ func (e *Edge) newHubStream(req Request) (*hubStream, error) {
 
 	return &hubStream{
 		source: e.source, req: req, publisher: publisher, silenceLimit: minSilence,
-		isDraining: e.pulls.isDraining, hasPlayers: !e.isSolo,
+		isDraining: e.pulls.isDraining, hasPlayers: !e.pulls.config.isSolo,
 	}, err
 }
 

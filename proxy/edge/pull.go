@@ -13,7 +13,7 @@ import (
 type pull[S Stream] struct {
 	pulls   *Pulls[S]
 	stream  S
-	req     Request // of the first viewer
+	req     Request // that goes upstream
 	started time.Time
 	cancel  context.CancelCauseFunc
 
@@ -33,9 +33,9 @@ type pull[S Stream] struct {
 	joined     int         // guarded by pulls.mu; viewers so far
 	idle       *time.Timer // guarded by pulls.mu; ends the pull when the last viewer has left
 
-	done    <-chan struct{} // closed when the pull ends
-	refusal error           // set before answered is closed
-	reason  error           // why it ended; set before the stream is closed
+	done    chan struct{} // closed when the pull has ended, and reason is set
+	refusal error         // set before answered is closed
+	reason  error         // why it ended; set before the stream is closed
 }
 
 // start opens a pull for its first viewer. The caller holds p.mu.
@@ -43,17 +43,29 @@ func (p *Pulls[S]) start(ctx context.Context, req Request, stream S) *pull[S] {
 	ctx, cancel := context.WithCancelCause(context.WithoutCancel(ctx)) // the pull outlives that viewer
 	entry := &pull[S]{
 		pulls: p, stream: stream, req: req, key: req.pullKey(), started: time.Now(), cancel: cancel,
-		answered: make(chan struct{}), flowing: make(chan struct{}), done: ctx.Done(),
+		answered: make(chan struct{}), flowing: make(chan struct{}), done: make(chan struct{}),
 	}
 
 	p.counts.opened++
 	p.open[entry.key] = entry
-	p.variants[req.Stream]++
+	p.countVariant(req, 1)
 	p.running.Go(func() {
 		defer cancel(nil)
 		entry.end(entry.run(ctx))
 	})
 	return entry
+}
+
+// countVariant changes the number of a stream's shared pulls. The caller holds p.mu.
+func (p *Pulls[S]) countVariant(req Request, change int) {
+	if req.isOwn {
+		return
+	}
+
+	p.variants[req.Stream] += change
+	if p.variants[req.Stream] == 0 {
+		delete(p.variants, req.Stream)
+	}
 }
 
 // addViewer counts a viewer. The caller holds pulls.mu.
@@ -97,10 +109,7 @@ func (p *pull[S]) abandon() {
 func (p *pull[S]) unlist() {
 	if p.pulls.open[p.key] == p {
 		delete(p.pulls.open, p.key)
-		p.pulls.variants[p.req.Stream]--
-		if p.pulls.variants[p.req.Stream] == 0 {
-			delete(p.pulls.variants, p.req.Stream)
-		}
+		p.pulls.countVariant(p.req, -1)
 	}
 	p.stream.Close()
 }
@@ -114,4 +123,6 @@ func (p *pull[S]) end(reason error) {
 		p.refusal = reason
 		close(p.answered)
 	}
+
+	close(p.done)
 }

@@ -154,25 +154,6 @@ func TestRefusalIsCachedForASecond(t *testing.T) {
 	})
 }
 
-// Upstream may have refused only the first viewer's token.
-func TestRefusalIsCachedPerQuery(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		_, up := startEdge(t)
-		e := edge.NewEdge(edge.Config{Opener: up, Source: source{up}, Query: edge.ViewersQuery})
-		up.refuse(errors.New("bad token"))
-		if _, err := e.Watch(t.Context(), proxy.UnguardedPermit(), edge.Request{Stream: cam, Query: "token=bad"}); err == nil {
-			t.Fatal("a bad token was let in")
-		}
-		up.refuse(nil)
-		w, err := e.Watch(t.Context(), proxy.UnguardedPermit(), edge.Request{Stream: cam, Query: "token=good"})
-		if err != nil {
-			t.Fatalf("Watch with a good token = %v", err)
-		}
-		w.Close()
-		synctest.Wait()
-	})
-}
-
 func TestCanceledViewerEndsPendingPull(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e, up := startEdge(t)

@@ -25,7 +25,7 @@ func (p *pull[S]) run(ctx context.Context) error {
 	err := panics.Call(func() error { return follow.Drive(ctx, p) })
 
 	if p.accepted && !p.hasMedia.Load() && errors.Is(err, proxy.ErrRefused) {
-		p.pulls.cacheRefusal(p.req, err)
+		p.pulls.cacheRefusal(p.req, err, time.Since(p.started))
 	}
 
 	return err
@@ -60,7 +60,7 @@ func (p *pull[S]) fetch(ctx context.Context, mediaDue time.Time) (final bool, er
 	}
 
 	session, err := p.pulls.config.Opener.Open(ctx, proxy.Request{
-		Stream: p.req.Stream, Protocol: p.pulls.config.Protocol, Kind: proxy.KindPull, Client: p.req.Client, Permit: proxy.PullPermit(p.req.Stream),
+		Stream: p.req.Stream, Protocol: p.pulls.config.Protocol, Kind: proxy.KindPull, Client: p.req.payer, Permit: proxy.PullPermit(p.req.Stream),
 		Written: p.req.written(), Movable: p.pulls.config.movable,
 	})
 	if err != nil {
@@ -120,7 +120,7 @@ func (p *pull[S]) receive(ctx context.Context, cancel context.CancelCauseFunc, s
 	})
 
 	if !p.accepted && ctx.Err() == nil {
-		p.pulls.cacheRefusal(p.req, err)
+		p.pulls.cacheRefusal(p.req, err, time.Since(p.started))
 	}
 	return err
 }

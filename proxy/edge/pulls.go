@@ -6,7 +6,6 @@ import (
 	"net/netip"
 	"strings"
 	"sync"
-	"time"
 
 	"srsx/lb"
 	"srsx/proxy"
@@ -32,31 +31,42 @@ type Progress struct {
 	FirstMedia func() // the first media arrived
 }
 
-// Request is a viewer's request for a stream.
+// Request is a viewer's request for a stream. A [Source] gets the fields about the viewer only as attempts.go says.
 type Request struct {
-	Stream        lb.Stream // the key of its placement
-	Upstream      lb.Stream // what a source asks for: may name a vhost that only the origin knows; default Stream
-	Page          string    // URL of the page that embeds the player
-	Variant       string    // anything else that changes upstream's answer, such as a codec
-	Client        netip.AddrPort
-	Query         string // parameters, which may hold a token
-	Hops          string // hop mark, for loop detection
-	Authorization string // HTTP header; see login.go
+	Stream   lb.Stream // the key of its placement
+	Upstream lb.Stream // what a source asks for: may name a vhost that only the origin knows; default Stream
+	Variant  string    // anything else that changes upstream's answer, such as a codec
+	Hops     string    // hop mark, for loop detection
 
-	serial  uint64 // of the pull, from 1
-	surplus bool   // see maxVariants
-	login   string // a digest; only viewers with the same one share the pull
-	show    string // that the viewer is admitted to; upstream may refuse a pull only because the next has not begun
+	// About the viewer.
+	Client        netip.AddrPort
+	Page          string // URL of the page that embeds the player
+	Query         string // parameters, which may hold a token
+	Authorization string // HTTP header
+
+	payer   netip.AddrPort // the viewer whose limits apply if the stream is new here
+	serial  uint64         // of the pull, from 1
+	surplus bool           // the pull caches nothing, and does not linger; see maxVariants
+	isOwn   bool           // the pull is for this viewer alone
+	show    string         // that the viewer is admitted to; upstream may refuse a pull only because the next has not begun
 }
 
 // pullKey is equal for the viewers that may share a pull.
 type pullKey struct {
-	stream, upstream lb.Stream
-	variant, login   string
-	retired          uint64 // the serial of a pull that takes no new viewer, or 0
+	stream, upstream     lb.Stream
+	variant              string
+	query, authorization string
+	retired              uint64 // the serial of a pull that takes no new viewer, or 0
 }
 
-func (a Request) pullKey() pullKey { return pullKey{a.Stream, a.Upstream, a.Variant, a.login, 0} }
+func (a Request) pullKey() pullKey {
+	key := pullKey{stream: a.Stream, upstream: a.Upstream, variant: a.Variant, query: a.Query, authorization: a.Authorization}
+	if a.isOwn {
+		key.retired = a.serial
+	}
+
+	return key
+}
 
 // written returns the stream with the name that the viewer wrote: an origin may keep an extension.
 func (a Request) written() lb.Stream {
@@ -75,22 +85,24 @@ const maxVariants = 16
 type PullConfig struct {
 	Opener   proxy.Opener // finds upstream; required
 	Protocol lb.Protocol  // that upstream must serve
-	Query    string       // sent upstream, or [ViewersQuery]; default: none
+	Query    string       // sent upstream in place of any viewer's; default: none
 	Kind     string       // label in lists and metrics
 	Monitor  *Monitor     // optional
-	// Fleet tells in which of a player's parameters upstream may read a login; see login.go.
+	// Fleet tells in which of a player's parameters upstream may read a login; see attempts.go.
 	// Optional.
 	Fleet func() kind.Fleet
 
 	movable bool // see [proxy.Request]
+	isSolo  bool // it serves a [Solo]
 }
 
-// ViewersQuery sends the first viewer's query upstream. Upstream never sees later viewers.
+// ViewersQuery means the same as no configured query: upstream gets a viewer's own, if it asks for that.
 const ViewersQuery = "viewer"
 
 // key is the part of a request that upstream bases a refusal on.
 func (a Request) key() Request {
-	a.Client = netip.AddrPort{}
+	a.Client = netip.AddrPortFrom(a.Client.Addr(), 0)
+	a.payer = netip.AddrPort{}
 	a.serial = 0
 	a.surplus = false
 	return a
@@ -105,8 +117,8 @@ type Pulls[S Stream] struct {
 
 	mu       sync.Mutex
 	open     map[pullKey]*pull[S] // guarded by mu
-	variants map[lb.Stream]int    // guarded by mu; open pulls
-	refused  map[Request]error    // guarded by mu; see cacheRefusal
+	variants map[lb.Stream]int    // guarded by mu; open pulls that viewers share
+	refused  map[Request]*refusal // guarded by mu; see refusals.go
 	closed   bool                 // guarded by mu
 	draining bool                 // guarded by mu
 	serial   uint64               // guarded by mu; of the last pull
@@ -115,9 +127,13 @@ type Pulls[S Stream] struct {
 
 // NewPulls returns an empty set of pulls. The caller must run [Pulls.Run].
 func NewPulls[S Stream](config PullConfig, create func(Request) (S, error)) *Pulls[S] {
+	if config.Query == ViewersQuery {
+		config.Query = ""
+	}
+
 	p := &Pulls[S]{
 		config: config, create: create,
-		open: make(map[pullKey]*pull[S]), variants: make(map[lb.Stream]int), refused: make(map[Request]error),
+		open: make(map[pullKey]*pull[S]), variants: make(map[lb.Stream]int), refused: make(map[Request]*refusal),
 	}
 	if config.Monitor != nil {
 		config.Monitor.add(p)
@@ -181,34 +197,50 @@ func (p *Pulls[S]) Join(ctx context.Context, permit *proxy.Permit, req Request, 
 	req.Upstream = cmp.Or(req.Upstream, req.Stream)
 	req.Page, _, _ = strings.Cut(req.Page[:min(len(req.Page), maxPage)], "?") // parameters may hold tokens
 	req.show = permit.Show()
+	req.payer = req.Client
 
-	first, second := p.attemptsOf(req)
-	s, err := p.joinAs(ctx, first, enter)
-	if err != nil && ctx.Err() == nil && second.login != first.login {
-		return p.joinAs(ctx, second, enter)
+	var err error
+
+	attempts := p.attemptsOf(req)
+	for i, attempt := range attempts {
+		var s *Subscription[S]
+
+		hasToken := !attempt.isOwn && attempt.Query != req.Query && p.config.Query == ""
+
+		s, err = p.joinAs(ctx, attempt, enter, hasToken)
+		if err == nil {
+			p.forgetQuickRefusals(attempts[:i])
+			return s, nil
+		}
+		if ctx.Err() != nil || !isDenial(err) {
+			break
+		}
 	}
-	return s, err
+
+	return nil, err
 }
 
-// joinAs is Join for the request that goes upstream.
-func (p *Pulls[S]) joinAs(ctx context.Context, req Request, enter func(S) (leave func(), err error)) (*Subscription[S], error) {
+// joinAs is Join for the request that goes upstream. isPatient makes it wait for a late refusal too.
+func (p *Pulls[S]) joinAs(ctx context.Context, req Request, enter func(S) (leave func(), err error), isPatient bool) (*Subscription[S], error) {
 	const tries = 3
+
 	for try := 1; ; try++ {
 		s, err := p.join(ctx, req, enter)
 		if err != nil {
 			return nil, err
 		}
-		select {
-		case <-s.pull.answered:
-			err = s.pull.refusal
-		case <-ctx.Done():
-			err = context.Cause(ctx)
+
+		err = s.pull.awaitAnswer(ctx)
+		if err == nil && isPatient {
+			err = s.pull.awaitLateRefusal(ctx)
 		}
 		if err == nil {
 			return s, nil
 		}
+
 		s.Leave()
-		// Retry if upstream may only have refused another viewer's credentials or show.
+
+		// Retry if upstream may only have refused another viewer's show or route.
 		if ctx.Err() != nil || try == tries || s.pull.req.key() == req.key() {
 			return nil, err
 		}
@@ -222,21 +254,24 @@ func (p *Pulls[S]) join(ctx context.Context, req Request, enter func(S) (leave f
 		return nil, proxy.ErrShutdown
 	}
 
-	entry := p.open[req.pullKey()]
+	var entry *pull[S]
+	if !req.isOwn {
+		entry = p.open[req.pullKey()]
+	}
 	if entry != nil && entry.mayHaveOtherShow(req.show) {
 		entry.retire()
 		entry = nil
 	}
 
 	if entry == nil {
-		if err := p.refused[req.key()]; err != nil {
+		if last := p.refused[req.key()]; last != nil {
 			p.counts.refused++
-			return nil, err
+			return nil, last.err
 		}
 
 		p.serial++
 		req.serial = p.serial
-		req.surplus = p.variants[req.Stream] >= maxVariants
+		req.surplus = req.isOwn || p.variants[req.Stream] >= maxVariants
 		stream, err := p.create(req)
 		if err != nil {
 			return nil, err
@@ -256,21 +291,6 @@ func (p *Pulls[S]) join(ctx context.Context, req Request, enter func(S) (leave f
 		leave()
 		entry.removeViewer()
 	})}, nil
-}
-
-// cacheRefusal keeps repeated requests for a missing stream away from upstream for refusalTTL.
-func (p *Pulls[S]) cacheRefusal(req Request, err error) {
-	const maxRefusals = 10_000
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if len(p.refused) < maxRefusals {
-		p.refused[req.key()] = err
-		time.AfterFunc(refusalTTL, func() {
-			p.mu.Lock()
-			defer p.mu.Unlock()
-			delete(p.refused, req.key())
-		})
-	}
 }
 
 // Subscription is one viewer's reference to a pull.

@@ -18,7 +18,7 @@ type Solo struct {
 // must close the result.
 func OpenSolo(ctx context.Context, permit *proxy.Permit, config Config, req Request) (*Solo, error) {
 	e := NewEdge(config)
-	e.isSolo = true
+	e.pulls.config.isSolo = true
 
 	watcher, err := e.Watch(ctx, permit, req)
 	if err != nil {

@@ -12,6 +12,11 @@ const (
 	// refusalWait is how long viewers wait for the first media before they are accepted. SRS accepts
 	// a player first, then asks on_play, and refuses by closing.
 	refusalWait = 500 * time.Millisecond
+	// lateRefusalWait replaces it for a viewer with parameters, whose own attempt comes only after the refusal. An SRT
+	// caller gives up after 3 s.
+	lateRefusalWait = 4 * refusalWait
+	// slowRefusalTTL replaces refusalTTL for a denial that took longer than refusalWait.
+	slowRefusalTTL = 10 * time.Second
 
 	peerTimeout = 2 * time.Second // for the dial of a peer; see Via
 )

@@ -50,7 +50,9 @@ func readClientAddress(r peekReader) (netip.Addr, error) {
 
 // readsAddress reports whether an origin may understand a header with addr. SRS would take the start
 // of an IPv6 address for another client's IPv4 address. A static origin may be a peer.
-func readsAddress(origin lb.Origin, addr netip.Addr) bool { return origin.Static || addr.Unmap().Is4() }
+func readsAddress(origin lb.Origin, addr netip.Addr) bool {
+	return (origin.Static && addr.IsValid()) || addr.Unmap().Is4()
+}
 
 func appendClientAddress(b []byte, addr netip.Addr) []byte {
 	raw := addr.Unmap().AsSlice()

@@ -26,7 +26,7 @@ func asEdge(t *testing.T) func(*rtmp.Config) {
 	t.Helper()
 	return func(c *rtmp.Config) {
 		c.NodeID = "edge" + rand.Text()
-		e := edge.NewEdge(edge.Config{Opener: c.Opener, Source: rtmp.NewSource(*c), Protocol: lb.RTMP, Query: edge.ViewersQuery})
+		e := edge.NewEdge(edge.Config{Opener: c.Opener, Source: rtmp.NewSource(*c), Protocol: lb.RTMP})
 		var running sync.WaitGroup
 		running.Go(func() { _ = e.Run(t.Context()) })
 		t.Cleanup(running.Wait)
@@ -172,12 +172,12 @@ func TestPullAsksForWhatThePlayerNamed(t *testing.T) {
 	for i, test := range []struct{ tcURL, name, page, want string }{
 		{"rtmp://a.example/live", "s", "", "rtmp://a.example/live s "},
 		{"rtmp://b.example:1935/live", "s", "", "rtmp://b.example/live s "},
-		{"rtmp://a.example/live", "s?vhost=c.example", "", "rtmp://c.example/live s?vhost=c.example "},
-		{"rtmp://a.example/live", "s", "http://site/p?token=1", "rtmp://a.example/live s http://site/p"},
+		{"rtmp://a.example/live", "s?vhost=c.example", "", "rtmp://c.example/live s "},
+		{"rtmp://d.example/live", "s", "http://site/p?token=1", "rtmp://d.example/live s "},
 		{"rtmp://h/live", "caf%C3%A9", "", "rtmp://h/live caf%C3%A9 "},
-		{"rtmp://h/live/whole?k=v", "", "", "rtmp://h/live whole?k=v "},
+		{"rtmp://h/live/whole?k=v", "", "", "rtmp://h/live whole "},
 		{"rtmp://h/live", "cam.flv", "", "rtmp://h/live cam.flv "},
-		{"rtmp://h/live", "room?x=/cam", "", "rtmp://h/live room?x=%2Fcam "},
+		{"rtmp://h/live", "room?x=/cam", "", "rtmp://h/live room "},
 	} {
 		connect := connectCommand()
 		connect.Object = rtmpwire.Object{Props: []rtmpwire.Property{{Name: "tcUrl", Value: test.tcURL}, {Name: "pageUrl", Value: test.page}}}

@@ -170,7 +170,12 @@ func (c *client) sendProxyHeader(conn net.Conn, origin lb.Origin) error {
 		return nil
 	}
 
-	_, err := proxyproto.HeaderProxyFromAddrs(2, net.TCPAddrFromAddrPort(c.addr), conn.RemoteAddr()).WriteTo(conn)
+	from := conn.LocalAddr() // for a pull that viewers share
+	if c.addr.IsValid() {
+		from = net.TCPAddrFromAddrPort(c.addr)
+	}
+
+	_, err := proxyproto.HeaderProxyFromAddrs(2, from, conn.RemoteAddr()).WriteTo(conn)
 	return err
 }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"math"
-	"net/url"
 	"time"
 
 	"srsx/proxy"
@@ -15,10 +14,9 @@ import (
 
 // serveFromEdge hands a player to the edge, or refuses it.
 func (c *client) serveFromEdge(ctx context.Context, session proxy.Session, s start) {
-	page := c.connectObject().Text("pageUrl")
 	watcher, err := c.config.Edge.Watch(ctx, session.Permit(), edge.Request{
 		Stream: s.target.Stream, Upstream: s.target.Upstream, Client: c.addr, Query: s.target.Query, Hops: c.hops(),
-		Page: page, Variant: siteOf(page),
+		Page: c.connectObject().Text("pageUrl"),
 	})
 	if err != nil {
 		c.fail(session, s, cause(ctx, err))
@@ -56,14 +54,6 @@ func (c *client) serveFromEdge(ctx context.Context, session proxy.Session, s sta
 		OnSent:  func(n int) { session.Count(0, int64(n)) },
 		Trailer: func(reason error) []byte { return statusOf(p.start, reason).AppendChunks(nil, rtmpwire.LargeChunkSize) },
 	}, ended)
-}
-
-// siteOf returns the host of a page, which SRS's refer setting checks for RTMP players.
-func siteOf(page string) string {
-	if u, err := url.Parse(page); err == nil {
-		return u.Host
-	}
-	return ""
 }
 
 // durationOf returns the duration that play asks for, or 0. Clients send it in ms. The start before

@@ -42,14 +42,14 @@ func TestEdgePullsWhateverTheOriginsOptionsAre(t *testing.T) {
 }
 
 // SRS accepts the handshake, asks on_play, and then closes.
-func TestEdgeAsksARefusingOriginOnce(t *testing.T) {
+func TestEdgeAsksARefusingOriginOnceForAllAndOnceForTheViewer(t *testing.T) {
 	o := startOrigin(t, script{flags: 0xbf, earlyMedia: [][]byte{wire.AppendShutdown(nil, 0)}})
 	s := serve(t, "", routing.Config{}, srt.Config{NodeID: edgeNode}, o)
 	if conn, err := srttest.Call(s.addr.String(), "live/cam", ""); err == nil {
 		defer conn.Close() //nolint:errcheck // the edge has closed it
 	}
 	waittest.Eventually(t, "the viewer and the pull end", func() bool { return s.Sessions() == 0 })
-	if n := len(o.asked); n != 1 {
+	if n := len(o.asked); n != 2 {
 		t.Errorf("the origin was asked %d times", n)
 	}
 }

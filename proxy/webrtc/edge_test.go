@@ -59,7 +59,7 @@ func serveEdge(t *testing.T, origins ...*rtctest.Origin) *edgePeer {
 	board := new(edge.Monitor)
 	s := webrtc.NewServer(webrtc.Config{
 		Monitor: board, Opener: f.Router, Finder: f.Balancer, Secret: func() webrtc.Secret { return webrtc.Secret{7} },
-		NodeID: "edge", Candidates: []string{"127.0.0.1"}, Port: udp.Addr().Port(), Log: f.Logger, Edge: shared, UpstreamQuery: "viewer",
+		NodeID: "edge", Candidates: []string{"127.0.0.1"}, Port: udp.Addr().Port(), Log: f.Logger, Edge: shared,
 		Site: lb.EdgeSite{Host: "edge.example", Ports: map[string]lb.EdgePort{"api": {Number: 8443, TLS: true}}},
 	})
 	ctx, cancel := context.WithCancel(context.Background())
@@ -243,8 +243,8 @@ func TestJSONAPIAtAnEdge(t *testing.T) {
 		requireUnbroken(t, viewer, 50)
 	}
 	asked := origin.Seen(http.MethodPost)
-	if len(asked) != 2 || !strings.Contains(asked[1].URI, "stream=cam&token=x") {
-		t.Errorf("the origin was asked for %+v; want one player, with the viewer's token", asked)
+	if len(asked) != 2 || strings.Contains(asked[1].URI, "token=x") || asked[1].Header.Get("X-Forwarded-For") != "" {
+		t.Errorf("the origin was asked for %+v; want one player, which names no viewer", asked)
 	}
 }
 

@@ -246,13 +246,15 @@ func (s *Server) offerUpstream(ctx context.Context, session proxy.Session, ask e
 	return reachable(resp.body, origin), resource, nil
 }
 
-// requestOf builds a request on behalf of the viewer that started the pull.
+// requestOf builds a request for a pull. One that viewers share names no client.
 func requestOf(ask edge.Request) *http.Request {
 	r := &http.Request{Method: http.MethodPost, Header: http.Header{}}
 	if ask.Upstream.VHost != lb.DefaultVHost {
 		r.Host = ask.Upstream.VHost
 	}
-	r.RemoteAddr = ask.Client.String()
+	if ask.Client.IsValid() {
+		r.RemoteAddr = ask.Client.String()
+	}
 	r.Header.Set("Content-Type", "application/sdp")
 	for name, value := range map[string]string{"Authorization": ask.Authorization, hop.Header: ask.Hops} {
 		if value != "" {

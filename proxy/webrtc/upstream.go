@@ -87,7 +87,7 @@ func (s *Server) forward(ctx context.Context, permit *proxy.Permit, r *http.Requ
 	out.Header.Del("Content-Length")
 	out.Header.Del("Expect")
 	s.config.Trusted.SetForwarded(out.Header, r)
-	if s.config.HidesClients {
+	if s.config.HidesClients || r.RemoteAddr == "" {
 		inet.HideClient(out.Header)
 	}
 	if out.Header.Get("User-Agent") == "" {

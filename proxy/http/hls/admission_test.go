@@ -16,13 +16,13 @@ import (
 	"srsx/test/kit/waittest"
 )
 
-// withHook answers as SRS does, whose hook refuses the token "bad".
+// withHook answers as SRS does, whose hook wants the token "good".
 func withHook(w http.ResponseWriter, r *http.Request) {
 	switch {
-	case r.URL.Query().Get("token") == "bad":
-		panic(http.ErrAbortHandler)
 	case r.URL.Query().Has("hls_ctx"):
 		httpporttest.Playlist(httpporttest.Listing("s-0.ts"))(w, r)
+	case r.URL.Path == "/live/s.m3u8" && r.URL.Query().Get("token") != "good":
+		panic(http.ErrAbortHandler)
 	default:
 		httpporttest.Playlist("#EXTM3U\n#EXT-X-STREAM-INF:BANDWIDTH=1\n/live/s.m3u8?hls_ctx=c\n")(w, r)
 	}
@@ -69,7 +69,7 @@ func TestViewerOfAnEdgeStaysAdmittedWithoutItsSession(t *testing.T) {
 		c.Guarded = func() bool { return true }
 	}})
 
-	const address = "/live/s.m3u8?token=once"
+	const address = "/live/s.m3u8?token=good"
 	reloaded := address
 	p.Client.CheckRedirect = func(next *http.Request, _ []*http.Request) error {
 		reloaded = next.URL.RequestURI()

@@ -15,7 +15,6 @@ import (
 	"srsx/proxy/media/m3u8"
 	"srsx/proxy/origin/fingerprint"
 	"srsx/proxy/session/identify"
-	"srsx/proxy/session/show"
 	"srsx/proxy/transport/hop"
 	"srsx/proxy/transport/http1"
 )
@@ -41,12 +40,7 @@ func (r *request) serveFromCache(w *http1.Writer) error {
 		return r.bypassCache(w)
 	}
 
-	var found lookup
-	if r.resource.mayHaveToken {
-		found = r.lookUpWithToken()
-	} else {
-		found = r.lookUpByHeader()
-	}
+	found := r.lookUpForViewer()
 	defer found.item.Release()
 
 	if errors.Is(found.err, admit.ErrOtherFormat) || (found.err == nil && found.status == admit.ErrOtherFormat.Status) {
@@ -81,7 +75,7 @@ func (r *request) serveFromCache(w *http1.Writer) error {
 		w.Header.Add("Cache-Control", admit.PrivateCache)
 		r.sendRedirect(w, &found.reply)
 	case r.needsOwnLink(found):
-		r.sendOwnLink(w, found.show)
+		r.sendOwnLink(w, found)
 	default:
 		return r.sendCached(w, found)
 	}
@@ -184,8 +178,12 @@ func (r *request) bypassCache(w *http1.Writer) error {
 func (r *request) requestPastCache() fetch.Request {
 	own := r.resource.request(r.via)
 	own.Asker = r
-	if r.IsRecording {
+
+	switch {
+	case r.IsRecording:
 		own.Query = link.JoinQuery(r.server.config.UpstreamQuery, r.resource.viewerQuery)
+	case !r.Hinted:
+		own.Query = cmp.Or(r.server.config.UpstreamQuery, r.resource.viewerQuery)
 	}
 
 	return own
@@ -208,20 +206,24 @@ func (r *request) noteBypass(response *http1.Response) {
 
 // needsOwnLink reports whether the viewer of a cached playlist would have got a link at a proxy, and needs one.
 func (r *request) needsOwnLink(found lookup) bool {
-	if r.Hinted || r.Method != http.MethodGet || found.media.Target == 0 || !r.IsGuarded() {
+	isFirstAddress := !r.Params.Has(link.HintParam) && r.Field(hop.Header) == "" && link.IsOwnFile(r.Stream, r.URL.Path)
+	if !isFirstAddress || r.Method != http.MethodGet || found.media.Target == 0 {
 		return false
 	}
 
-	return link.Params(found.input.Query).Has(link.ContextParam) && link.IsOwnFile(r.Stream, r.URL.Path) && !r.Params.Has(link.HintParam) &&
-		r.Field(hop.Header) == ""
+	return r.ownContext(found) != "" || (r.IsGuarded() && link.Params(found.input.Query).Has(link.ContextParam))
 }
 
 // sendOwnLink uses a relative address, because a load balancer may have changed the path.
-func (r *request) sendOwnLink(w *http1.Writer, of show.Show) {
-	own := link.HintParam + "=" + r.Key.Seal(link.Hint{Stream: r.Stream, Show: r.AdmissionTo(of)}, r.URL.Path, time.Now())
+func (r *request) sendOwnLink(w *http1.Writer, found lookup) {
+	query := link.JoinQuery(r.URL.RawQuery, r.ownContext(found))
+	if r.IsGuarded() {
+		admission := link.Hint{Stream: r.Stream, Show: r.AdmissionTo(found.show)}
+		query = link.JoinQuery(query, link.HintParam+"="+r.Key.Seal(admission, r.URL.Path, time.Now()))
+	}
 
 	w.Status = http.StatusFound
-	w.Header.Add("Location", "./"+path.Base(identify.RawPath(r.URL))+"?"+link.JoinQuery(r.URL.RawQuery, own))
+	w.Header.Add("Location", "./"+path.Base(identify.RawPath(r.URL))+"?"+query)
 	w.Header.Add("Cache-Control", "no-store")
 }
 

@@ -79,8 +79,8 @@ func TestViewersShareOneFetch(t *testing.T) {
 			t.Errorf("the origin saw %q; want nothing of ours", seen.Request.URL.RawQuery)
 		}
 	}
-	if len(tokens) != 1 {
-		t.Errorf("the origin saw the tokens of %d viewers; want that of the first", len(tokens))
+	if len(tokens) > 0 {
+		t.Errorf("the origin saw the tokens of %d viewers; want none", len(tokens))
 	}
 }
 
@@ -119,7 +119,7 @@ func TestRefusalIsForTheTokenThatWasRefused(t *testing.T) {
 	if response, _ := p.Do(t, http.MethodGet, "/live/s.m3u8?token=good"); response.StatusCode != http.StatusOK {
 		t.Errorf("good token, a moment after a bad one: status %d", response.StatusCode)
 	}
-	if response, _ := p.Do(t, http.MethodGet, "/live/s.m3u8"); response.StatusCode != http.StatusOK {
+	if response, _ := p.Do(t, http.MethodGet, "/live/s.m3u8"); response.StatusCode != http.StatusForbidden {
 		t.Errorf("no token, of a stream that is fetched: status %d", response.StatusCode)
 	}
 }

@@ -21,14 +21,13 @@ import (
 type entry struct {
 	reply
 
-	stream      lb.Stream
-	knownShow   show.Show    // by this peer, which may hear of it later than upstream
-	header      http1.Header // for viewers; of a refusal, only the fields that tell them what to do
-	created     time.Time    // at the origin
-	unsized     bool         // a segment that came without a length
-	viewerQuery string       // of the viewer that caused the fetch
-	vary        []string     // see [store.VaryOf]
-	selection   string       // the values of those fields in the request
+	stream    lb.Stream
+	knownShow show.Show    // by this peer, which may hear of it later than upstream
+	header    http1.Header // for viewers; of a refusal, only the fields that tell them what to do
+	created   time.Time    // at the origin
+	unsized   bool         // a segment that came without a length
+	vary      []string     // see [store.VaryOf]
+	selection string       // the values of those fields in the request
 
 	// Playlists only.
 	asked      time.Time // when upstream was, or earlier
@@ -40,7 +39,7 @@ type entry struct {
 
 // newEntry describes a reply, without upstream's caching headers. response is nil for a last playlist.
 func (r *resource) newEntry(a *reply, response *http1.Response) *entry {
-	e := &entry{reply: *a, stream: r.stream, created: time.Now(), viewerQuery: r.viewerQuery}
+	e := &entry{reply: *a, stream: r.stream, created: time.Now()}
 	e.knownShow = r.server.streams.LatestShow(r.showRef)
 	response = cmp.Or(response, &http1.Response{})
 
@@ -83,7 +82,7 @@ func maxAge(ttl time.Duration) string {
 // counts them.
 func (e *entry) Size() int {
 	const perField = 32 // bytes
-	size := len(e.viewerQuery) + len(e.location) + len(e.input.Query) + len(e.preloadKey) + len(e.selection) + len(e.gzip)
+	size := len(e.location) + len(e.input.Query) + len(e.preloadKey) + len(e.selection) + len(e.gzip)
 	for _, signed := range []*link.Signed{e.signed, e.delta} {
 		if signed != nil {
 			size += len(signed.Text)

@@ -29,7 +29,7 @@ func (r *request) lookUpByHeader() lookup {
 // lookUpWithLogin is lookUp for a viewer that has a login.
 func (r *request) lookUpWithLogin(login string) lookup {
 	locks := r.server.locks
-	folder := fetch.Digest(r.Stream.String(), r.resource.vhost, path.Dir(r.URL.Path), r.resource.token)
+	folder := fetch.Digest(r.Stream.String(), r.resource.vhost, path.Dir(r.URL.Path), string(r.resource.viewer[:]))
 	locked, known := locks.Get(folder)
 	if !known {
 		found := r.lookUpVariant()

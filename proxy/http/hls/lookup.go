@@ -115,22 +115,19 @@ func (r *request) hasAnnouncedPart(e *entry) bool {
 	return isComplete
 }
 
-// getShared returns the item that all viewers share. If its fetch failed because of another
-// viewer's token or limits, this viewer gets a fetch of its own. So it does after a redirect, which
-// may repeat that token.
+// getShared returns the item that the viewers of the resource share. If its fetch failed because of another
+// viewer's login or limits, this viewer starts another.
 func (r *request) getShared() lookup {
 	res := r.resource
 	found := r.get(res.key, res.fill)
-	otherRefused := found.err == nil && found.status != http.StatusOK && found.otherForm == "" &&
-		found.viewerQuery != res.viewerQuery && r.server.config.UpstreamQuery == "" && !res.mayHaveToken
-	otherLimited := found.hit && (errors.Is(found.err, lb.ErrLimit) || errors.Is(found.err, proxy.ErrRefused))
+	otherLimited := found.hit && errors.Is(found.err, lb.ErrLimit)
 	otherDenied := res.login != "" && found.hit && found.err == nil && fetch.IsDenial(found.status)
-	if !otherRefused && !otherLimited && !otherDenied {
+	if !otherLimited && !otherDenied {
 		return found
 	}
 
 	found.item.Release()
-	return r.get(res.key+link.Separator+res.viewerQuery+link.Separator+r.Client.Addr().String(), res.fill)
+	return r.get(res.key+link.Separator+r.Client.Addr().String(), res.fill)
 }
 
 func (r *request) get(key string, fill store.Fetch) lookup {

@@ -5,12 +5,14 @@ import (
 	"cmp"
 	"compress/gzip"
 	"context"
+	"errors"
 	"math"
 	"net/http"
 	"slices"
 	"strconv"
 	"time"
 
+	"srsx/proxy"
 	"srsx/proxy/http/hls/admit"
 	"srsx/proxy/http/hls/continuity"
 	"srsx/proxy/http/hls/fetch"
@@ -29,10 +31,8 @@ func (r *resource) fillPlaylist(ctx context.Context, item *store.Item, previous 
 	poll := r.newPoll(reload)
 	defer poll.Close()
 
-	viewerQuery := r.viewerQuery
-	if previous.status == http.StatusOK { // keep the token and the context that work
+	if previous.status == http.StatusOK { // keep the context that works
 		poll.Query = previous.input.Query
-		viewerQuery = previous.viewerQuery
 	}
 
 	err := r.runPoll(ctx, &poll)
@@ -41,6 +41,9 @@ func (r *resource) fillPlaylist(ctx context.Context, item *store.Item, previous 
 	}
 	if err == nil && poll.Response.Status == admit.ErrOtherFormat.Status && previous.status == http.StatusOK { // perhaps only that context is gone
 		return r.fillPlaylist(ctx, item, nil, reload)
+	}
+	if errors.Is(err, proxy.ErrRefused) { // by a closed connection. It is cached as any other refusal is.
+		return item.Begin(r.newEntry(&reply{status: http.StatusForbidden}, nil), 0, briefTTL)
 	}
 	if err != nil {
 		err = poll.StandIn(ctx, err)
@@ -56,7 +59,6 @@ func (r *resource) fillPlaylist(ctx context.Context, item *store.Item, previous 
 
 	e := r.newEntry(new(r.server.newPollReply(r.input(), &poll)), response)
 	e.asked = asked
-	e.viewerQuery = viewerQuery
 	e.input.Query = poll.Query
 	e.input.Run = permanentRun
 
@@ -93,7 +95,8 @@ func (r *resource) runPoll(ctx context.Context, p *fetch.Poll) error {
 	p.Via = pull
 	err = p.Run(ctx)
 	if err != nil {
-		if ctx.Err() == nil && !gate.Outlasts(pull, err) { // ctx ends when all viewers have left
+		servesOthers := errors.Is(err, proxy.ErrRefused) && pull.Served.Load()
+		if ctx.Err() == nil && !servesOthers && !gate.Outlasts(pull, err) { // ctx ends when all viewers have left
 			gate.End(pull, err)
 		}
 
@@ -104,6 +107,7 @@ func (r *resource) runPoll(ctx context.Context, p *fetch.Poll) error {
 	if status == http.StatusOK {
 		pull.Served.Store(true)
 		pull.Interrupted.Store(false)
+		pull.HasGuests.Store(r.isOwn())
 
 		return nil
 	}
@@ -112,9 +116,9 @@ func (r *resource) runPoll(ctx context.Context, p *fetch.Poll) error {
 	label.Show = p.Show
 	r.server.playlists.SetLabel(p.Tracked, label)
 
-	lacksLogin := status == http.StatusUnauthorized && pull.Served.Load() // other viewers have one
+	servesOthers := (fetch.IsDenial(status) && pull.Served.Load()) || pull.HasGuests.Load()
 	leadsOn := fetch.IsRedirect(status) || p.Response.Header.Get(link.OtherAddressField) != ""
-	if p.Sections == nil && !lacksLogin && !leadsOn {
+	if p.Sections == nil && !servesOthers && !leadsOn {
 		gate.End(pull, http1.StatusError(status))
 	}
 

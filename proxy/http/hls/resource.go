@@ -38,12 +38,10 @@ type resource struct {
 	key     string // in the cache
 
 	header  http.Header // for upstream; read only
-	variant string      // the end of key, which stands for header
+	variant string      // the end of key, which stands for header and for a master's variables
 	login   string      // the Authorization in header; see login.go
 
-	// See token.go.
-	mayHaveToken bool   // viewerQuery goes upstream only as token
-	token        string // empty while the fetch is for all viewers
+	viewer fetch.Key // zero while the fetch is for all viewers; see own.go
 
 	// Of the viewer. Its limits apply if the stream is new here.
 	client      netip.AddrPort
@@ -56,9 +54,8 @@ func newResource(r *request) *resource {
 		server: r.server, stream: r.Stream, source: r.source, showRef: r.showRef, file: r.URL,
 		hint: r.Hint, query: r.Hint.Query, guess: r.Hint.Short, vhost: r.upstreamVHost(),
 		client: r.Client, hops: r.Field(hop.Header), viewerQuery: link.QueryOfViewer(r.URL.RawQuery),
+		variant: link.VariablesIn(r.Hint.Query),
 	}
-
-	res.mayHaveToken = res.viewerQuery != "" && r.mayNeedToken()
 
 	run := r.Hint.Run
 	if !r.IsPlaylist {
@@ -85,15 +82,11 @@ func newResource(r *request) *resource {
 
 // unlistedQuery returns the query for upstream in a request that no playlist has led to.
 func (r *resource) unlistedQuery() string {
-	if r.mayHaveToken {
-		return r.token
-	}
-
-	return cmp.Or(r.server.config.UpstreamQuery, r.viewerQuery)
+	return cmp.Or(r.server.config.UpstreamQuery, r.ownQuery())
 }
 
 // isPrivate reports whether upstream gives the file only to some viewers.
-func (r *resource) isPrivate() bool { return r.login != "" || r.token != "" }
+func (r *resource) isPrivate() bool { return r.login != "" || r.isOwn() }
 
 // fill implements [store.Fetch].
 func (r *resource) fill(ctx context.Context, item *store.Item, previous any) error {
@@ -124,7 +117,7 @@ func (r *resource) input() link.Input {
 	return link.Input{
 		Path: r.file.Path, Hosts: []string{r.vhost, r.host}, Stream: r.stream, Key: r.server.streams.HintKey(),
 		IsGuarded: r.server.streams.Guarded() && r.server.gate.Guards(r.stream, r.file), HidesQuery: true, Run: r.hint.Run, Query: r.query,
-		Token: r.token,
+		Token: r.ownQuery(),
 	}
 }
 
@@ -132,7 +125,7 @@ func (r *resource) input() link.Input {
 func (r *resource) request(pull *admit.Session) fetch.Request {
 	return fetch.Request{
 		Fetcher: r.server.fetcher, Asker: r, Via: pull, File: r.file, Query: r.query, Hint: r.hint, Client: r.client.Addr(), ShowRef: r.showRef,
-		SessionKey: fetch.Digest(r.stream.String(), r.vhost, path.Dir(r.file.Path), r.login, r.token, r.header.Get("Cookie")),
+		SessionKey: fetch.Digest(r.stream.String(), r.vhost, path.Dir(r.file.Path), r.login, string(r.viewer[:]), r.header.Get("Cookie")),
 		EntryQuery: r.unlistedQuery(),
 	}
 }

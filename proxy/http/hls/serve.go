@@ -139,7 +139,7 @@ func (r *request) NewRequest(via *admit.Session, file *url.URL, query string) *h
 	}
 
 	out := client.Forward(r.Request, access.PullQuery(via, query))
-	if r.Hinted || r.resource.hasSession() {
+	if !r.resource.isOwn() && (r.Hinted || r.resource.hasSession()) {
 		// The edge has fetched the playlist, and the origin may bind its links to that address.
 		out.Header = out.Header.Without(namesClient)
 	}

@@ -49,7 +49,7 @@ type Config struct {
 	HoldTime time.Duration // least life of a session after its last request; default 30 s
 
 	Cache         store.Space           // of size 0: each request goes to the origin
-	UpstreamQuery string                // sent by the sessions that fill the cache; default: the first viewer's query
+	UpstreamQuery string                // sent by the sessions that fill the cache; default: none, see own.go
 	Metrics       prometheus.Registerer // optional
 }
 

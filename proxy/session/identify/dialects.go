@@ -34,9 +34,6 @@ func (v VHosts) fleet() kind.Fleet {
 	return v.dialects.Fleet()
 }
 
-// MayReadTokens reports whether an origin may take a viewer's parameters as its login.
-func (v VHosts) MayReadTokens() bool { return v.fleet().Possible.TokenParameters != nil }
-
 // OriginProfile returns what is known about an origin, without waiting.
 func (v VHosts) OriginProfile(o lb.Origin) kind.Profile {
 	if v.dialects == nil {

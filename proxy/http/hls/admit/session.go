@@ -55,6 +55,7 @@ type Session struct {
 
 	// Pulls only.
 	left         atomic.Int64 // viewers that have gone
+	HasGuests    atomic.Bool  // its last playlist was for one viewer, so it outlasts what others are told
 	WrongGuesses *rate.Limiter
 
 	// Guarded by Table.mu.

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"strings"
 	"time"
 
 	"srsx/lb"
@@ -99,7 +100,9 @@ func (p *Poll) runOnce(ctx context.Context) error {
 			return nil
 		}
 
-		if p.Viewer == nil {
+		// SRS repeats no token in its answer to a context that it has adopted. The next origin will ask for one again.
+		isAdopted := strings.Contains("&"+p.Query+"&", "&"+query+"&")
+		if p.Viewer == nil && !isAdopted {
 			p.Query = query
 		}
 	}

@@ -1,6 +1,7 @@
 package link
 
 import (
+	"bytes"
 	"net/url"
 	"regexp"
 	"strings"
@@ -121,6 +122,19 @@ func (r *Rewriter) define(tag m3u8.Line) string {
 		return defineTag + `:NAME="` + name + `",VALUE=""`
 	}
 	return tag.Text
+}
+
+// ReadsQuery reports whether a playlist takes a variable from the query of its address.
+func ReadsQuery(section Section) bool { return bytes.Contains(section.Text, []byte(`QUERYPARAM="`)) }
+
+// VariablesIn returns the part of an edge's query that has the variables of a master. They may hold a viewer's token.
+func VariablesIn(query string) string {
+	at := strings.Index(query, variablePrefix)
+	if at < 0 {
+		return ""
+	}
+
+	return query[at:]
 }
 
 // WithoutVariables removes the variables from an edge's query, unless upstream is a peer.

@@ -3,8 +3,12 @@ package edge_test
 import (
 	"context"
 	"errors"
+	"net/netip"
 	"slices"
+	"strconv"
+	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -19,7 +23,7 @@ import (
 type lockedSource struct{ source }
 
 func (s lockedSource) Open(ctx context.Context, session proxy.Session, req edge.Request) (edge.Feed, error) {
-	if req.Query != "user=a&pass=good" && req.Query != "token=good" && req.Authorization != "Basic good" {
+	if req.Query != "user=a&pass=good" && !strings.HasPrefix(req.Query, "token=good") && req.Authorization != "Basic good" {
 		return nil, proxy.ErrRefused
 	}
 	return s.source.Open(ctx, session, req)
@@ -134,4 +138,98 @@ func TestUpstreamChecksTheTokenOfALaterViewerAgain(t *testing.T) {
 			}
 		})
 	}
+}
+
+// hookedSource is SRS with a hook: it accepts each player, and then closes the connection unless the hook admits it.
+type hookedSource struct {
+	source
+
+	admits func(edge.Request) bool
+	delay  time.Duration
+}
+
+func (s hookedSource) Open(ctx context.Context, session proxy.Session, req edge.Request) (edge.Feed, error) {
+	if s.admits(req) {
+		return s.source.Open(ctx, session, req)
+	}
+
+	return closingFeed{s.delay}, nil
+}
+
+type closingFeed struct{ delay time.Duration }
+
+func (f closingFeed) Next() (edge.Message, error) {
+	time.Sleep(f.delay)
+	return edge.Message{}, errors.New("closed")
+}
+
+func (closingFeed) Close() error { return nil }
+
+func TestWhatUpstreamGivesToOneViewerIsNotShared(t *testing.T) {
+	member := netip.MustParseAddrPort("192.0.2.1:1000")
+	stranger := edge.Request{Client: netip.MustParseAddrPort("192.0.2.2:1000"), Query: "t=1"}
+
+	for _, guest := range []edge.Request{{Query: "token=paid"}, {Page: "http://shop/paid"}, {Client: member}, {Authorization: "Bearer paid"}} {
+		synctest.Test(t, func(t *testing.T) {
+			up := &upstream{alive: true, ends: make(map[string]int)}
+			admits := func(req edge.Request) bool {
+				return req.Client == member || strings.Contains(req.Query+req.Page+req.Authorization, "paid")
+			}
+
+			errs := watchAll(t, up, hookedSource{source: source{up}, admits: admits}, kind.Dialect{}, stranger, guest, stranger, edge.Request{}, guest)
+
+			want := []error{proxy.ErrRefused, nil, proxy.ErrRefused, proxy.ErrRefused, nil}
+			if _, pulls := up.count(); pulls != 2 || !slices.EqualFunc(errs, want, errors.Is) {
+				t.Errorf("%+v: viewers got %v by %d pulls; want %v by one for each guest", guest, errs, pulls, want)
+			}
+		})
+	}
+}
+
+// A hook that is slower than the viewer's patience costs the first guest one try.
+func TestGuestPlaysBehindASlowHook(t *testing.T) {
+	for delay, tries := range map[time.Duration]int{time.Second: 1, 4 * time.Second: 2} {
+		synctest.Test(t, func(t *testing.T) {
+			up := &upstream{alive: true, ends: make(map[string]int)}
+			admits := func(req edge.Request) bool { return req.Query == "token=paid" }
+			e := startBefore(t, up, hookedSource{source{up}, admits, delay}, kind.Dialect{})
+
+			for range tries {
+				w, err := e.Watch(t.Context(), proxy.UnguardedPermit(), edge.Request{Stream: cam, Query: "token=paid"})
+				if err != nil {
+					t.Fatal(err)
+				}
+
+				t.Cleanup(w.Close)
+				time.Sleep(delay)
+			}
+
+			if _, pulls := up.count(); pulls != 1 {
+				t.Errorf("hook of %v: %d pulls with the token after %d tries; want 1", delay, pulls, tries)
+			}
+		})
+	}
+}
+
+// MediaMTX refuses a missing stream as it refuses a wrong token.
+func TestViewersOfAnOpenStreamShareAPullAfterARefusal(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		up := &upstream{alive: true, ends: make(map[string]int)}
+
+		var isPublished atomic.Bool
+		e := startBefore(t, up, hookedSource{source: source{up}, admits: func(edge.Request) bool { return isPublished.Load() }}, kind.Dialect{})
+
+		for i := range 100 {
+			w, err := e.Watch(t.Context(), proxy.UnguardedPermit(), edge.Request{Stream: cam, Query: "t=" + strconv.Itoa(i)})
+			if err == nil {
+				t.Cleanup(w.Close)
+			}
+
+			isPublished.Store(true)
+		}
+
+		if _, pulls := up.count(); pulls > 2 {
+			t.Errorf("%d pulls; want one, and that of the first viewer after the refusal", pulls)
+		}
+	})
 }
