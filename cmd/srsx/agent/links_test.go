@@ -131,7 +131,7 @@ func TestLinkOfAnEarlierReleaseEndsWithARevocation(t *testing.T) {
 	waittest.Eventually(t, "the link's end", func() bool { return p.HTTPStatus(t, "/live/"+link) == http.StatusForbidden })
 
 	get(200, "cam.m3u8?key="+stays.Secret)
-	get(200, link)
+	get(403, link) // a guest at the same address does not bring it back
 }
 
 // Upstream signs the host that a viewer has named only for that viewer's address.

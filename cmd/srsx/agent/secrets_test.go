@@ -40,6 +40,9 @@ func TestNoPartOfARequestTakesAKeyToTheOrigin(t *testing.T) {
 	seen := &proxytest.Log{}
 	origin := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_, _ = fmt.Fprintln(seen, r.RequestURI, r.Header)
+		if r.URL.Path == "/live/cam.m3u8" && !r.URL.Query().Has("role") { // so a cache has to send the viewer's own request
+			w.WriteHeader(http.StatusForbidden)
+		}
 		_, _ = io.WriteString(w, "#EXTM3U\n")
 	}))
 	t.Cleanup(origin.Close)

@@ -125,3 +125,25 @@ func TestLastPlaylistIsNotForAViewerThatCouldNotBeChecked(t *testing.T) {
 		t.Errorf("the viewer gets %q", text)
 	}
 }
+
+// The session of an earlier viewer would let in everybody at its address.
+func TestViewerOfAnOpenStreamIsCheckedOnceItIsGuarded(t *testing.T) {
+	t.Parallel()
+
+	var isGuarded atomic.Bool
+
+	origin := origintest.Start(t, origintest.Config{Script: httpporttest.Answer(httpporttest.Playlist(httpporttest.Listing("s-1.ts")))})
+	p := httpporttest.StartWith(t, httpporttest.Setup{Origins: []*origintest.Origin{origin}, Change: func(c *httpstream.Config) {
+		c.Guarded = isGuarded.Load
+		c.Authorize = func(context.Context, proxy.Request) (*proxy.Permit, error) { return nil, proxy.ErrForbidden }
+	}})
+
+	link := "/live/" + httpporttest.LastLine(p.Read(t, "/live/s.m3u8"))
+	isGuarded.Store(true)
+
+	for _, file := range []string{link, "/live/s.m3u8"} {
+		if reply, _ := p.Do(t, http.MethodGet, file); reply.StatusCode != http.StatusForbidden {
+			t.Errorf("%s: status %d", file, reply.StatusCode)
+		}
+	}
+}

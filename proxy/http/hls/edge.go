@@ -34,8 +34,8 @@ func (r *request) serveFromCache(w *http1.Writer) error {
 		}
 	}
 	// A recording is long, and its query may select a part. A cached file cannot tell that its show has just ended,
-	// so a guessed name goes upstream, unless the viewer's playlist has no links.
-	isGuessInShow := r.resource.guess && r.IsGuarded() && !r.Session.Unlinked.Load()
+	// so a guessed name goes upstream, unless it is from a manifest.
+	isGuessInShow := r.resource.guess && r.IsGuarded() && !r.FollowsManifest()
 	if r.IsRecording || isGuessInShow {
 		return r.bypassCache(w)
 	}
@@ -146,8 +146,7 @@ func (r *request) admitToPull(w *http1.Writer) error {
 	return nil
 }
 
-// mayBeOfEarlierShow reports whether a cached file may be from just before the viewer's show. The session does not tell
-// that by itself: a request without a link may join that of an earlier guest at the same address.
+// mayBeOfEarlierShow reports whether a cached file may be from just before the viewer's show.
 func (r *request) mayBeOfEarlierShow(e *entry) bool {
 	return !r.HasPlaylistOf(e.show) || e.knownShow != r.server.streams.LatestShow(r.showRef)
 }

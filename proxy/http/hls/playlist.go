@@ -73,20 +73,20 @@ func (r *request) newPoll() fetch.Poll {
 // resumeContext keeps the hls_ctx of a viewer that has come back from an edge. Without one, SRS would open
 // a session for each reload.
 func (r *request) resumeContext(p *fetch.Poll) {
-	const prefix = link.ContextParam + "="
+	const maxReturn = 256 // bytes; SRS makes 16, and an edge as many
 
-	if r.ReturnID == "" {
+	if r.ReturnID == "" || len(r.ReturnID)+len(p.Tracked.Context) > maxReturn {
 		return
 	}
 
 	if p.Tracked.Context != "" {
-		r.Session.NoteContext(prefix + url.QueryEscape(p.Tracked.Context))
+		r.Session.Returned.Store(&admit.Return{ID: strings.Clone(r.ReturnID), Context: strings.Clone(p.Tracked.Context)})
 		return
 	}
 
-	if param := r.Session.LastContext.Load(); param != nil {
-		p.Query = link.JoinQuery(*param, p.Query)
-		p.Tracked.Context = strings.TrimPrefix(*param, prefix)
+	if last := r.Session.Returned.Load(); last != nil && last.ID == r.ReturnID {
+		p.Query = link.JoinQuery(link.ContextParam+"="+url.QueryEscape(last.Context), p.Query)
+		p.Tracked.Context = last.Context
 	}
 }
 

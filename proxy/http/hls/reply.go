@@ -106,7 +106,7 @@ func (r *request) checkReply(w *http1.Writer, a *reply) error {
 		err = r.CheckRecording()
 	}
 	if err == nil && link.IsManifest(r.URL.Path) && a.sections != nil && mpd.IsManifest(a.sections[0].Text) {
-		r.NoteUnlinked()
+		r.NoteManifest()
 		r.NotePlayed()
 	}
 
@@ -141,11 +141,8 @@ func (r *request) sendPlaylist(w *http1.Writer, a *reply) error {
 		return r.sendSigned(w, a.signed)
 	}
 
-	if text := a.sections[0].Text; !m3u8.IsPlaylist(text) { // such as a DASH manifest
-		w.Length = int64(len(text))
-		_, err := w.Write(text)
-
-		return err
+	if text := a.sections[0].Text; !m3u8.IsPlaylist(text) {
+		return r.sendManifest(w, a, text)
 	}
 
 	if !a.input.HidesQuery && len(a.sections) == 1 { // there are several only after a move
@@ -177,9 +174,6 @@ func (r *request) sendSigned(w *http1.Writer, signed *link.Signed) error {
 
 // notePlaylist gives the sessions what a rewriter has read. A last playlist and a static one may have none.
 func (r *request) notePlaylist(read *link.Summary) {
-	if read.IsUnlinked {
-		r.NoteUnlinked()
-	}
 	if r.Session == nil || read.Target == 0 {
 		return
 	}

@@ -53,7 +53,12 @@ func (r *request) relayOrKeptSegment(w *http1.Writer) error {
 		}
 	}
 
-	own := r.ownRequest(r.withContext(link.QueryForOrigin(r.URL.RawQuery)))
+	query := link.QueryForOrigin(r.URL.RawQuery)
+	if r.Hint.Run == "" && link.HasHint(r.Hint.Query) { // upstream is a peer, which wants its own link
+		query = link.JoinQuery(query, r.Hint.Query)
+	}
+
+	own := r.ownRequest(r.withContext(query))
 
 	return r.relaySegment(w, &own, kept)
 }

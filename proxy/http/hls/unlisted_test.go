@@ -206,8 +206,9 @@ func TestGuardedStreamIsPrivateToCachesInFront(t *testing.T) {
 		t.Helper()
 		for name, want := range map[string][]bool{"open": {false, false, false}, "keyed": {false, true, true}, "studio": {true, true, true}} {
 			link := "/live/" + httpporttest.LastLine(p.Read(t, "/live/"+name+".m3u8?key=k"))
+			proof := map[string]string{"keyed": "?key=k", "studio": "?key=k"}[name]
 			var got []bool
-			for _, file := range []string{link, "/live/" + name + ".mpd?key=k", "/live/" + name + "/video-1.m4s"} {
+			for _, file := range []string{link, "/live/" + name + ".mpd?key=k", "/live/" + name + "/video-1.m4s" + proof} {
 				response, _ := p.Do(t, http.MethodGet, file, hop.Header, "a-viewer-may-send-it")
 				if response.StatusCode != http.StatusOK || response.Header.Get("X-Cache") == "BYPASS" {
 					t.Errorf("%s: status %d, %v", file, response.StatusCode, response.Header)
@@ -215,7 +216,7 @@ func TestGuardedStreamIsPrivateToCachesInFront(t *testing.T) {
 				got = append(got, strings.Contains(response.Header.Get("Cache-Control"), "private"))
 			}
 			if !slices.Equal(got, want) {
-				t.Errorf("%s: link, manifest and bare name are private: %v; want %v", name, got, want)
+				t.Errorf("%s: link, manifest and its file are private: %v; want %v", name, got, want)
 			}
 		}
 	})

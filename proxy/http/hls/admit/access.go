@@ -13,11 +13,12 @@ import (
 )
 
 // A session covers an address and a stream, and a hint covers a folder. Both are too coarse for
-// access: viewers share addresses, and streams share folders. So a request passes in one of two ways:
+// access: strangers share addresses, and streams share folders. So a request passes in one of two ways:
 //
 //   - Its link shows that a playlist of its stream lists the file. The link is signed over the path,
 //     so only the vhost is left to check.
-//   - The rules and hooks allow every stream that the file may belong to by its name.
+//   - The rules and hooks allow every stream that the file may belong to by its name. A session only
+//     remembers what they have said to the very same parameters.
 
 // checkAccess authorizes what a request asks beyond its session.
 func (r *Viewer) checkAccess() error {
@@ -42,7 +43,7 @@ func (r *Viewer) checkName() error {
 	if r.IsPlaylist && play.Stream == r.Stream && r.wasRedirected() {
 		play.Permit = proxy.LinkPermit(r.Stream) // its other readings are still checked
 	}
-	if !r.IsPlaylist && play.Stream == r.Stream && r.isCoveredBySession() {
+	if !r.IsPlaylist && play.Stream == r.Stream && r.isCovered() {
 		play.Permit = proxy.LinkPermit(r.Stream)
 		if play.IsSegment && r.Session.HasPlaylist.Load() { // so its stream is no made-up name
 			play.File = ""
@@ -61,7 +62,7 @@ func (r *Viewer) IsLinked() bool {
 	switch {
 	case !r.Hinted:
 		return false
-	case r.predatesGuard() && !r.mayUseSession(), r.predatesRevocation():
+	case r.predatesGuard(), r.predatesRevocation(), r.hasExpired():
 		return false
 	case r.isListed(), link.IsOwnFile(r.Stream, r.URL.Path):
 		return true
@@ -80,16 +81,11 @@ func (r *Viewer) isListed() bool {
 	return r.Hinted && proof != "" && hmac.Equal([]byte(proof), []byte(r.Key.Prove(hint, r.URL.Path)))
 }
 
-// isCoveredBySession reports whether a segment needs no link and no token, because it is named after the
-// stream of an admitted viewer at this address. A wrong link or a lock ends that, unless the viewer got no links.
-func (r *Viewer) isCoveredBySession() bool {
+// isCovered reports whether a segment needs no new decision on its stream. It is named after a stream that is open to
+// all, or it has the parameters with which the viewer has got a manifest.
+func (r *Viewer) isCovered() bool {
 	named, err := r.Named()
-	if err != nil || r.Session == nil {
-		return false
-	}
-
-	isBare := !r.Params.Has(link.HintParam) && r.mayUseSession()
-	if r.IsGuarded() && !isBare && !r.Session.Unlinked.Load() {
+	if err != nil || r.Session == nil || (r.IsGuarded() && !r.FollowsManifest()) {
 		return false
 	}
 
@@ -150,7 +146,13 @@ func (r *Viewer) grantFor(stream lb.Stream, kind GrantKind) Grant {
 	if kind == BySession {
 		file = link.SeriesOf(file).Scope()
 	}
-	return Grant{Stream: stream, Host: r.Host, File: file, Query: link.QueryOfViewer(r.URL.RawQuery), Kind: kind}
+
+	query := link.QueryOfViewer(r.URL.RawQuery)
+	if kind == ByRedirect { // a link may be all that the viewer has shown
+		query = link.JoinQuery(query, r.Params.Get(link.HintParam))
+	}
+
+	return Grant{Stream: stream, Host: r.Host, File: file, Query: query, Kind: kind, WhileOpen: !r.Hinted && !r.IsGuarded()}
 }
 
 // authorize asks the rules and hooks, once per session.

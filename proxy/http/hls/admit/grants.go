@@ -17,6 +17,8 @@ type Grant struct {
 	Query  string
 	Show   show.ID
 	Kind   GrantKind
+
+	WhileOpen bool // the stream was open to all, so the request has proved nothing
 }
 
 // GrantKind says why a request was allowed.
@@ -28,8 +30,10 @@ const (
 	BySession                   // no other stream has a claim to the file's series
 	ByLink                      // the rules allow a playlist with a hint; the hooks were not asked
 	ByRedirect                  // the parameters allow the stream at its other address
+	ByManifest                  // the parameters have brought a DASH manifest, and so allow its files
 	ToShow                      // they were allowed while the show was on air
 	AfterShow                   // they were allowed after its end, which is enough for a recording
+	ToPull                      // an edge has got a playlist while the show was on air
 	ByOrigin                    // the origin has sent a playlist to this user agent
 	Played                      // the parameters have brought a list of segments
 )

@@ -44,31 +44,33 @@ func (r *Viewer) revocable() string {
 func (r *Viewer) predatesGuard() bool { return r.Hint.Public && !r.IsPlaylist && r.IsGuarded() }
 
 // predatesRevocation reports whether a segment's link may be that of a revoked viewer, and is for a whole
-// folder, as earlier releases make them. It then counts only for a viewer that has got a playlist here.
+// folder, as earlier releases make them.
 func (r *Viewer) predatesRevocation() bool {
 	rules := r.gate.Rules
 	if rules == nil || r.IsPlaylist || !r.Hint.OfFolder || r.Hint.Public {
-		return false
-	}
-	if r.Session != nil && r.Session.IsGuest.Load() {
 		return false
 	}
 
 	return rules.RevokedWithin(r.Stream, link.HintLifetime)
 }
 
-// mayUseSession reports whether the session can stand for a link. Under a lock it cannot: a revoked viewer
-// may share its address with others.
-func (r *Viewer) mayUseSession() bool {
-	return r.Session != nil && r.Session.IsGuest.Load() && !r.isLocked()
+// hasExpired reports whether the link of a guarded segment is too old.
+func (r *Viewer) hasExpired() bool { return !r.Hint.Fresh && !r.IsPlaylist && r.IsGuarded() }
+
+// A manifest names its files by templates, so they can have no links. They repeat the viewer's own parameters instead.
+
+// NoteManifest records that the viewer's parameters have brought a manifest.
+func (r *Viewer) NoteManifest() {
+	if r.Session != nil && r.IsGuarded() && !r.IsLinked() { // else the parameters alone may prove nothing
+		r.Session.Grants.Add(r.manifestGrant())
+	}
 }
 
-// NoteUnlinked records that the viewer's playlist has no links of this peer: it is a DASH manifest, or its
-// segments have another host name or the links of an upstream peer.
-func (r *Viewer) NoteUnlinked() {
-	if r.Session != nil && r.IsPlaylist {
-		r.Session.Unlinked.Store(true)
-	}
+// FollowsManifest reports whether the request has the parameters of a viewer that NoteManifest has recorded.
+func (r *Viewer) FollowsManifest() bool { return r.hasGrant(r.manifestGrant()) }
+
+func (r *Viewer) manifestGrant() Grant {
+	return Grant{Stream: r.Stream, Query: link.QueryOfViewer(r.URL.RawQuery), Kind: ByManifest}
 }
 
 // Rules are the access rules. Unlike the hooks, they also decide on a playlist with a hint.
@@ -102,7 +104,7 @@ func (r *Viewer) Credentials(query string) string {
 func (r *Viewer) checkLink() error {
 	rules := r.gate.Rules
 	isRevocable := r.revocable() != ""
-	mayHaveKey := r.IsPlaylist || isRevocable
+	mayHaveKey := r.IsPlaylist || isRevocable || (!r.Hinted && r.isLocked() && r.FollowsManifest())
 	if rules == nil || !mayHaveKey {
 		return nil
 	}

@@ -46,10 +46,9 @@ type Session struct {
 
 	// Viewers only.
 	LastContext atomic.Pointer[string] // the last hls_ctx that was removed from its segments' URIs
+	Returned    atomic.Pointer[Return]
 	Grants      GrantSet
-	IsGuest     atomic.Bool // it has shown more than the link of a segment
 	HasPlaylist atomic.Bool // it has got a list of segments
-	Unlinked    atomic.Bool // it has loaded a playlist whose segments have no links
 	downloads   downloads
 	slot        *proxy.Slot // of its list
 
@@ -63,6 +62,10 @@ type Session struct {
 	lastUsed time.Duration // since started
 	marks    Marks
 }
+
+// Return is the hls_ctx of a viewer that has come back from an edge. It stands for an admission at SRS, so only a
+// request with the same ID gets it.
+type Return struct{ ID, Context string }
 
 // idleLocked returns the time since the last request ended. The caller holds Table.mu.
 func (s *Session) idleLocked(now time.Time) time.Duration {

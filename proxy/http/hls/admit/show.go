@@ -56,37 +56,26 @@ func (r *Viewer) CheckShow(of show.Show) error {
 	if grant.Query != "" || !r.hasLinkTo(of) { // else it would fit the old links of other guests, which have no token either
 		r.Session.Grants.Add(grant)
 	}
-	r.Session.Grants.Add(Grant{Show: grant.Show, Kind: grant.Kind}) // for its address
+	if grant.Kind == ToShow && r.IsFromPeer() {
+		r.Session.Grants.Add(Grant{Show: of.ID, Kind: ToPull})
+	}
 
 	return nil
 }
 
 // checkNamedSegment is CheckShow for a file without a link. After a show, only its recordings are open to new viewers.
 func (r *Viewer) checkNamedSegment(of show.Show) error {
-	isRecording := link.MayBeRecording(r.URL.Path)
-
-	ofAddress := Grant{Show: of.ID, Kind: ToShow}
-	if of.IsOver && isRecording {
-		ofAddress.Kind = AfterShow
-	}
-
-	// Others at that address may have come after the show. Only a viewer that has got no links needs it then.
-	isCovered := r.isCoveredBySession() && r.Session.Grants.Has(ofAddress)
-	if isCovered && (!of.IsOver || isRecording || r.Session.Unlinked.Load()) {
-		return nil
-	}
-
 	err := r.admitTo(of)
-	if err != nil || isRecording {
+	if err != nil || link.MayBeRecording(r.URL.Path) {
 		return err
 	}
 
 	return r.CheckOnAir(of)
 }
 
-// HasPlaylistOf reports whether a viewer in this session has got a playlist of a show.
+// HasPlaylistOf reports whether the viewer's parameters have brought a playlist of a show while that was on air.
 func (r *Viewer) HasPlaylistOf(of show.Show) bool {
-	return r.Session.Grants.Has(Grant{Show: of.ID, Kind: ToShow})
+	return r.hasGrant(r.showGrant(show.Show{ID: of.ID}))
 }
 
 // CheckOnAir refuses the live playlist of a show that was over when the viewer came.
@@ -100,7 +89,7 @@ func (r *Viewer) CheckOnAir(of show.Show) error {
 
 // isOlderEdge reports whether the request is the pull of a release that would give the playlist to new viewers too.
 func (r *Viewer) isOlderEdge() bool {
-	return r.IsFromPeer() && r.Field("User-Agent") == http1.PullAgent && r.Field(route.ShowField) == ""
+	return r.IsPull() && r.Field(route.ShowField) == ""
 }
 
 func (r *Viewer) isListedSegment() bool { return r.Hinted && !r.IsPlaylist && r.IsLinked() }
@@ -125,12 +114,12 @@ func (r *Viewer) IsNew() bool { return r.asked != nil }
 func (r *Viewer) isViewerOf(of show.Show) bool {
 	isAdmittedNow := r.IsNew() && !of.IsOver && of.ID.CheckExpiry(r.asked.Grant()) == nil
 
-	return r.hasLinkTo(of) || isAdmittedNow || r.hasGrant(r.showGrant(show.Show{ID: of.ID})) || r.isPullOf(of)
+	return r.hasLinkTo(of) || isAdmittedNow || r.HasPlaylistOf(of) || r.isPullOf(of)
 }
 
 // isPullOf lets an edge finish a show, although the proof in its query has changed since the show's end.
 func (r *Viewer) isPullOf(of show.Show) bool {
-	return r.IsNew() && r.asked.Grant().By == proxy.ByEdge && r.Session != nil && r.HasPlaylistOf(of)
+	return r.IsNew() && r.asked.Grant().By == proxy.ByEdge && r.Session != nil && r.Session.Grants.Has(Grant{Show: of.ID, Kind: ToPull})
 }
 
 func (r *Viewer) hasLinkTo(of show.Show) bool {
@@ -142,7 +131,7 @@ func (r *Viewer) hasLinkTo(of show.Show) bool {
 func (r *Viewer) showGrant(of show.Show) Grant {
 	query := link.WithoutParams(link.QueryOfViewer(r.URL.RawQuery), link.ContextParam+"=")
 
-	grant := Grant{Host: r.Host, Query: query, Show: of.ID, Kind: ToShow}
+	grant := Grant{Query: query, Show: of.ID, Kind: ToShow}
 	if of.IsOver {
 		grant.Kind = AfterShow
 	}

@@ -94,16 +94,12 @@ func (r *Viewer) Admit(w *http1.Writer) error {
 	r.Session = viewer
 	if isGranted {
 		viewer.Grants.Add(r.grantFor(r.Stream, ByName))
-		viewer.IsGuest.Store(true)
 	}
 
 	err = r.checkAccess()
 	if err != nil {
 		r.Leave() // the session stays: other viewers may share it
 		return err
-	}
-	if r.IsPlaylist || !r.IsGuarded() {
-		viewer.IsGuest.Store(true)
 	}
 
 	r.permit = viewer.Permit()

@@ -9,10 +9,14 @@ import (
 	"srsx/proxy/http/hls/link"
 	"srsx/proxy/origin/detect"
 	"srsx/proxy/transport/hop"
+	"srsx/proxy/transport/http1"
 )
 
 // IsFromPeer reports whether the client is another peer, which counts its viewers itself.
 func (r *Viewer) IsFromPeer() bool { return r.Field(hop.Header) != "" }
+
+// IsPull reports whether the client is the cache of another peer.
+func (r *Viewer) IsPull() bool { return r.IsFromPeer() && r.Field("User-Agent") == http1.PullAgent }
 
 // visitor describes the request for the table of viewers.
 func (r *Viewer) visitor() Visitor {

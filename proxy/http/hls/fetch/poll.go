@@ -237,7 +237,7 @@ func (p *Poll) mayHoldLong(start []byte) bool {
 	}
 
 	if !m3u8.IsPlaylist(start) {
-		return false
+		return p.isGuardedManifest()
 	}
 
 	status := p.Fetcher.Playlists.Status(p.Tracked, route.FingerprintOf(p.Origin))

@@ -50,9 +50,9 @@ type Hint struct {
 	// Show is that of a segment, or the one to which the viewer of a playlist was admitted. Only sealed hints have it.
 	Show show.ID
 
-	// Only in the sealed hints of an edge.
-	Run   string // changes when the stream restarts and reuses its file names
-	Query string // of the URI, as the origin wrote it
+	// Only in sealed hints.
+	Run   string // at an edge: changes when the stream restarts and reuses its file names
+	Query string // of the URI, as the origin wrote it. Without a cache, it has only the link of an upstream peer.
 }
 
 const (
@@ -102,7 +102,7 @@ func (k Key) Prove(encoded, file string) string {
 // open the file, a proof follows in a second parameter of the same name.
 func (k Key) Sign(h Hint, file string, now time.Time) string {
 	var encoded string
-	if h.Public {
+	if h.isForFolder() {
 		encoded = k.sign(h, path.Dir(file), now)
 	} else {
 		encoded = k.Seal(h, file, now)
@@ -114,6 +114,9 @@ func (k Key) Sign(h Hint, file string, now time.Time) string {
 
 	return encoded + "&" + HintParam + "=" + k.Prove(encoded, file)
 }
+
+// isForFolder reports whether a proxy's hint can be the same for all files of a folder.
+func (h Hint) isForFolder() bool { return h.Public && h.Query == "" }
 
 // IsForOneFile reports whether a playlist has listed the very file that the hint is for, within its lifetime.
 func (h Hint) IsForOneFile() bool { return h.Fresh && !h.OfFolder && !h.Short }

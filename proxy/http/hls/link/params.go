@@ -36,6 +36,18 @@ func QueryForOrigin(query string) string {
 	return WithoutParams(query, HintParam+"=", RunParam+"=", pullParam+"=", ViewerParam+"=")
 }
 
+// linkIn returns the parameters that a peer has added to the URI of a segment, or "".
+func linkIn(query string) string {
+	if !HasHint(query) {
+		return ""
+	}
+
+	return strings.Join(slices.DeleteFunc(strings.Split(query, "&"), func(param string) bool { return withoutLink(param) == param }), "&")
+}
+
+// withoutLink removes those parameters.
+func withoutLink(query string) string { return WithoutParams(query, HintParam+"=", RunParam+"=") }
+
 // QueryOfViewer returns the viewer's own parameters, such as its token.
 func QueryOfViewer(query string) string {
 	query = strings.Trim(WithoutParams(query, HintParam+"=", ViewerParam+"=", DirectivePrefix), "&")

@@ -48,8 +48,6 @@ type Summary struct {
 	Target  time.Duration // EXT-X-TARGETDURATION
 	Longest time.Duration // of the values of EXTINF
 	Next    int           // the media sequence number after the segments
-
-	IsUnlinked bool // a segment has got no hint
 }
 
 // Write sends rewritten lines one by one: hints make a hostile playlist many times longer.

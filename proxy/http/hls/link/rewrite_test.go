@@ -69,7 +69,7 @@ func TestOnlyURIsOfTheOriginAreChanged(t *testing.T) {
 		`#EXT-X-DATERANGE:ID="a",X-ASSET-URI="ad.m3u8"`:  `#EXT-X-DATERANGE:ID="a",X-ASSET-URI="ad.m3u8?srsx=HINT.live"`,
 		`#EXT-X-DATERANGE:X-ASSET-LIST="/l?a=b",ID="a"`:  `#EXT-X-DATERANGE:X-ASSET-LIST="/l?a=b&srsx=HINT.",ID="a"`,
 		`#EXT-X-CONTENT-STEERING:SERVER-URI="/s"`:        `#EXT-X-CONTENT-STEERING:SERVER-URI="/s?srsx=HINT."`,
-		`#EXT-X-PART:URI="a.ts?srsx=x",A=B`:              `#EXT-X-PART:URI="a.ts?srsx=x",A=B`,
+		`#EXT-X-PART:URI="a.m3u8?srsx=x",A=B`:            `#EXT-X-PART:URI="a.m3u8?srsx=x",A=B`,
 		"sub/a.ts?mysrsx=1":                              "sub/a.ts?mysrsx=1&srsx=HINT.live.sub",
 		"a%2Fb.ts":                                       "a%2Fb.ts?srsx=HINT.live.a",
 		"你.ts":                                           "你.ts?srsx=HINT.live",

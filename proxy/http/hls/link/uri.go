@@ -2,6 +2,7 @@ package link
 
 import (
 	"net/url"
+	"path"
 	"strings"
 	"time"
 
@@ -46,9 +47,11 @@ func (r *Rewriter) originURIOf(text string) (l originURI, ok bool) {
 		return l, false // an unknown variable may name another host
 	}
 
-	if !r.in.HidesQuery && HasHint(u.RawQuery) {
+	if !r.in.HidesQuery && HasHint(u.RawQuery) && KindOf(u.Path) == Playlist {
 		return l, false // upstream is a peer
 	}
+
+	file := u.Path
 
 	switch {
 	case u.Host != "" && http1.HasHost(u, r.in.Hosts...):
@@ -56,16 +59,37 @@ func (r *Rewriter) originURIOf(text string) (l originURI, ok bool) {
 		_, behind, _ := strings.Cut(name, "//")
 		text = behind[strings.IndexByte(behind, '/'):] + text[len(written):]
 	case u.Host != "", u.Scheme != "":
-		return l, false
+		file = r.fileAtOtherHost(u)
+		if file == "" {
+			return l, false
+		}
 	case strings.Contains(name, "?"):
 		text = name + text[len(written):]
 	}
 
 	l.text = text
-	l.file = (&url.URL{Path: r.in.Path}).ResolveReference(&url.URL{Path: u.Path}).Path
+	l.file = (&url.URL{Path: r.in.Path}).ResolveReference(&url.URL{Path: file}).Path
 	l.query = u.RawQuery
 	l.chosen = chosen
 	return l, true
+}
+
+// fileAtOtherHost returns the path with which a segment on another host comes back to a peer, as from a CDN. It is ""
+// unless that segment needs a link, and has the folder of the playlist and the name of its stream.
+func (r *Rewriter) fileAtOtherHost(u *url.URL) string {
+	needsLink := r.in.IsGuarded || HasHint(u.RawQuery)
+	if !needsLink || KindOf(u.Path) == Playlist {
+		return ""
+	}
+
+	folder, _ := path.Split(r.in.Path)
+	inFolder := strings.LastIndex(u.Path, folder)
+	named := strings.LastIndex(u.Path, "/"+r.in.Stream.App+"/"+r.in.Stream.Name)
+	if inFolder < 0 || named < 0 || !IsNamedAfter(r.in.Stream, u.Path[named:]) {
+		return ""
+	}
+
+	return u.Path[min(inFolder, named):]
 }
 
 // seriesKey is the same for the URIs of a section that can share a short or public hint.
@@ -101,9 +125,6 @@ func (r *Rewriter) isLate() bool { return r.long && r.Next >= longPlaylist }
 func (r *Rewriter) resolve(text string) (uri string, isForSeries bool) {
 	l, ok := r.originURIOf(text)
 	if !ok {
-		name, _, _ := strings.Cut(text, "?")
-		r.IsUnlinked = r.IsUnlinked || KindOf(name) == Segment || KindOf(name) == LiveOrSegment
-
 		return text, false
 	}
 
@@ -126,7 +147,7 @@ func (r *Rewriter) resolve(text string) (uri string, isForSeries bool) {
 		query = JoinQuery(query, WithRun(HintParam+"="+hint, r.section.Run))
 		after = JoinQuery(after, r.credentialsFor(l))
 	default:
-		query = JoinQuery(r.cutContext(query), WithRun(HintParam+"="+hint, r.section.Run))
+		query = JoinQuery(withoutLink(r.cutContext(query)), WithRun(HintParam+"="+hint, r.section.Run))
 	}
 
 	return name + "?" + JoinQuery(query, after) + l.fragment, isForSeries && !isPlaylist
@@ -135,7 +156,10 @@ func (r *Rewriter) resolve(text string) (uri string, isForSeries bool) {
 // hintOf returns the content of a URI's hint, with the show of the segments.
 func (r *Rewriter) hintOf(l originURI) Hint {
 	if !r.in.HidesQuery {
-		return Hint{Origin: r.section.Origin, Stream: r.in.Stream, Show: r.in.Show, Strict: r.in.IsStrict, Public: !r.in.IsGuarded}
+		h := Hint{Origin: r.section.Origin, Stream: r.in.Stream, Show: r.in.Show, Strict: r.in.IsStrict, Public: !r.in.IsGuarded}
+		h.Query = linkIn(l.query)
+
+		return h
 	}
 
 	h := Hint{Origin: r.section.Origin, Stream: r.in.Stream, Show: r.in.Show, Query: WithRun(l.query, r.section.Run)}
@@ -166,7 +190,7 @@ func (r *Rewriter) encode(h Hint, l originURI) (hint string, isForSeries bool) {
 		hint, _, _ = strings.Cut(hint, "&") // without the proof
 	}
 
-	return hint, h.Public
+	return hint, h.isForFolder()
 }
 
 // reported returns the URI of a rendition report. Players do not fetch it, but look for a URI of the
