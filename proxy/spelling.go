@@ -1,10 +1,6 @@
 package proxy
 
-import (
-	"slices"
-
-	"srsx/lb"
-)
+import "srsx/lb"
 
 // Spelling says which streams an origin may take a request for. Package identify fills it, and
 // the access rules and hooks decide on all of it. The zero value means only [Request.Stream].
@@ -19,8 +15,7 @@ type Spelling struct {
 	Forms []lb.Stream
 	// Unlisted are the host names in the request that the section vhosts does not list.
 	Unlisted []string
-	// Unclear, if not nil, says why the request has no plain form. It may then mean any stream, and
-	// by SRT either direction.
+	// Unclear, if not nil, says why the request has no plain form. It may then mean any stream.
 	Unclear error
 }
 
@@ -30,22 +25,4 @@ func (r Request) AsWritten() lb.Stream {
 		return r.Stream
 	}
 	return r.Written
-}
-
-// MayReverse reports whether an origin may take this player for a publisher, or the other way round.
-func (r Request) MayReverse() bool { return r.Unclear != nil && r.Protocol == lb.SRT }
-
-// IsWithin reports whether a client that was admitted for a spelling may also use this one.
-func (s Spelling) IsWithin(admitted Spelling) bool {
-	if s.Unclear != nil {
-		return admitted.Unclear != nil
-	}
-	streams := append([]lb.Stream{admitted.Written}, admitted.Aliases...)
-	forms := slices.Concat(streams, admitted.Forms)
-	return isSubset(s.Aliases, streams) && isSubset(s.Forms, forms) && slices.Contains(forms, s.Written) &&
-		isSubset(s.Unlisted, admitted.Unlisted)
-}
-
-func isSubset[T comparable](some, all []T) bool {
-	return !slices.ContainsFunc(some, func(one T) bool { return !slices.Contains(all, one) })
 }

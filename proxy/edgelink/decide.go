@@ -56,7 +56,7 @@ func (l *link) decide(ctx context.Context, q *admitQuestion) (v verdict, err err
 		v.Grant, _, err = c.Gate.ExplainAccess(r)
 	}
 
-	if !r.Publish && !r.MayReverse() && !v.Grant.IsAuthenticated() && v.Show == "" && !l.hub.asksEach() {
+	if !r.Publish && !v.Grant.IsAuthenticated() && v.Show == "" && !l.hub.asksEach() {
 		v.SharedFor = sharedFor
 	}
 

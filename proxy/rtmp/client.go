@@ -33,8 +33,9 @@ type client struct {
 	addr       netip.AddrPort // the real client, if a trusted proxy named it
 	acceptedAt time.Time
 
-	tcURL          string           // from connect
-	app            string           // from connect
+	tcURL          string           // as the client has sent it in connect
+	app            string           // the same
+	originURL      string           // the tcUrl for origins, once the stream is known
 	pass           string           // for upstream, at an edge with a token
 	keyID          string           // of its stream key, if it has one
 	keyAsName      *streamkey.Shown // nil unless the key stands for the name
@@ -179,8 +180,13 @@ func (c *client) answer(s rawCommand) error {
 
 func (s rawCommand) isCreateStream() bool { return s.command.Name == "createStream" }
 
+// addressOf returns what the client has sent to name the stream of a command.
+func (c *client) addressOf(command rtmpwire.Command) identify.RTMP {
+	return identify.RTMP{TcURL: c.tcURL, App: c.app, Name: command.Text(0)}
+}
+
 func (c *client) identify(command rtmpwire.Command) (identify.Target, error) {
-	return c.config.VHosts.Identify(identify.RTMP{TcURL: c.tcURL, App: c.app, Name: command.Text(0)})
+	return c.config.VHosts.Identify(c.addressOf(command))
 }
 
 func (c *client) startSession(ctx context.Context, first rawCommand) error {
@@ -213,10 +219,7 @@ func (c *client) open(ctx context.Context, s *start) (proxy.Session, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !c.namesAppOnce() {
-		return nil, proxy.ErrAmbiguous
-	}
-	c.restrictPrelude(*s)
+	c.writeForOrigin(s)
 	request := s.target.Request()
 	request.Protocol = lb.RTMP
 	request.Kind = proxy.KindRTMP

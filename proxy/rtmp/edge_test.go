@@ -112,14 +112,14 @@ func TestEdgeAnswersAPlayersCommands(t *testing.T) {
 }
 
 // Not parallel: only a close soon after the start counts as a refusal.
-func TestOriginsHookIsAskedOnce(t *testing.T) {
+func TestOriginsHookIsAskedOnceForAllAndOnceForTheViewer(t *testing.T) {
 	for name, through := range map[string]func(*rtmp.Config){"a proxy": nil, "an edge": asEdge(t)} {
 		near := start(t, origintest.Script{DenyPlay: true}, through)
 		err := startPeer(t, asEdge(t), routertest.StaticOrigin("near", near.addr, "")).firstFrame(t, "s")
 		if status, ok := errors.AsType[*mediatest.StatusError](err); !ok || status.Description != proxy.ErrRefused.Error() {
 			t.Errorf("through %s: %v; want the origin's refusal", name, err)
 		}
-		if asked := len(near.origin.Seen("play")); asked != 1 {
+		if asked := len(near.origin.Seen("play")); asked != 2 {
 			t.Errorf("through %s the origin was asked %d times", name, asked)
 		}
 	}

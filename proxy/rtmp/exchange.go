@@ -115,7 +115,7 @@ func (x *exchange) forwardOne() error {
 			return err
 		}
 	}
-	if !x.first.ids.toClient(m) {
+	if !x.first.ids.toClient(m) || (x.start.publish && m.IsMedia()) {
 		return nil
 	}
 	if p, isPlayer := x.direction.(*playing); isPlayer && m.IsMedia() {

@@ -19,22 +19,30 @@ func (x *exchange) admit(m *rtmpwire.Message) (pass bool, err error) {
 		return false, rtmpwire.ErrDisguised
 	}
 	if m.IsMedia() {
-		return true, nil
+		return x.start.publish, nil
 	}
 	name := rtmpwire.CommandName(m)
 	namesStream := isStart(name) || isAnnouncement(name) || name == "play2"
 	command, err := rtmpwire.ParseCommand(m)
-	if err == nil {
-		public := x.client.withoutKey(rawCommand{command, m})
-		command = public.command
-		*m = *public.message
-	}
 	mustParse := namesStream || name == "createStream" || name == "deleteStream"
-	switch {
-	case err != nil && mustParse:
+	if err != nil && mustParse {
 		return false, err
-	case !namesStream || x.client.isAdmitted(x.start, command):
-		x.recordCommand(rawCommand{command, m})
+	}
+
+	next := rawCommand{command, m}
+	if err == nil {
+		next = x.client.withoutKey(next)
+	}
+
+	isAdmitted := true
+	if namesStream {
+		next, isAdmitted = x.client.admitAgain(x.start, next)
+	}
+
+	switch {
+	case isAdmitted:
+		*m = *next.message
+		x.recordCommand(next)
 		return true, nil
 	case isAnnouncement(name):
 		return false, nil
@@ -42,7 +50,7 @@ func (x *exchange) admit(m *rtmpwire.Message) (pass bool, err error) {
 		return false, errTooManyStarts
 	default:
 		x.otherStarts++
-		x.toClient.out.Queue(otherStreamStatus(command))
+		x.toClient.out.Queue(otherStreamStatus(next.command))
 		return false, nil
 	}
 }

@@ -204,8 +204,8 @@ func (u *originConn) replay(c *client, origin lb.Origin, s start) error {
 	object := c.connectObject()
 	object.Props = append(make([]rtmpwire.Property, 0, len(object.Props)+1), object.Props...)
 	object.Set(hop.Property, hop.AddPass(hop.Append(c.hops(), c.config.NodeID), c.pass))
-	if port := c.config.TcURLPort(origin); s.publish && port != 0 && c.tcURL != "" {
-		object.Set("tcUrl", identify.WithPort(c.tcURL, port))
+	if port := c.config.TcURLPort(origin); s.publish && port != 0 {
+		object.Set("tcUrl", identify.WithPort(object.Text("tcUrl"), port))
 	}
 	connect.Object = object
 	u.conn.AnnounceClient()

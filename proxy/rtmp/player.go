@@ -78,8 +78,7 @@ func (p *player) pause(command rtmpwire.Command) {
 
 func (p *player) play(command rtmpwire.Command) {
 	command = p.client.withoutKey(rawCommand{command, &rtmpwire.Message{}}).command
-	target, _ := p.client.identify(command) // isAdmitted reports the error
-	if !p.client.isAdmitted(p.start, command) || target.Upstream != p.start.target.Upstream {
+	if !p.client.isAdmitted(p.start, command) {
 		p.reply(otherStreamStatus(command))
 	} else if p.closed {
 		p.closed = false

@@ -89,7 +89,11 @@ func (p *publishing) feed(l *leg, timestamp uint32) {
 	l.fed = true
 }
 
-func (p *publishing) fromOrigin(l *leg, m *rtmpwire.Message) { p.relayAnswer(l, m) }
+func (p *publishing) fromOrigin(l *leg, m *rtmpwire.Message) {
+	if !m.IsMedia() { // an encoder has no permission to play
+		p.relayAnswer(l, m)
+	}
+}
 
 func (*publishing) opened(*leg) {}
 

@@ -50,8 +50,8 @@ func (s *session) begin(connect amf0.Object) {
 	s.command(3, 0, "connect", 1.0, append(amf0.Object{
 		{Key: "app", Value: "live"}, {Key: "type", Value: "nonprivate"}, {Key: "tcUrl", Value: "rtmp://h/live"},
 	}, connect...))
-	s.command(3, 0, "releaseStream", 2.0, nil, "s")
-	s.command(3, 0, "FCPublish", 3.0, nil, "s")
+	s.command(3, 0, "releaseStream", 2.0, nil, "s?token=1")
+	s.command(3, 0, "FCPublish", 3.0, nil, "s?token=1")
 	s.command(3, 0, "createStream", 4.0, nil)
 	s.command(8, 1, "publish", 5.0, nil, "s?token=1", "live")
 }

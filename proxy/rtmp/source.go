@@ -26,6 +26,7 @@ func (s *Source) Open(ctx context.Context, session proxy.Session, ask edge.Reque
 	if err != nil || target.Upstream.App != ask.Upstream.App || target.Upstream.Name != ask.Upstream.Name {
 		return nil, proxy.ErrAmbiguous
 	}
+	player.writeForOrigin(&play)
 	up, err := player.openUpstream(ctx, session, play)
 	if err != nil {
 		return nil, err

@@ -1,11 +1,9 @@
 package rtmp
 
 import (
-	"slices"
 	"strings"
 
 	"srsx/lb"
-	"srsx/proxy/transport/rtmpwire"
 )
 
 // A stream key comes as the parameter "key", or in place of the stream's name. This peer takes it out
@@ -58,13 +56,8 @@ func (c *client) connectTo(s lb.Stream) {
 	if at := strings.IndexByte(rest, '?'); at >= 0 {
 		query, _, _ = strings.Cut(rest[at:], "/")
 	}
-	object := c.connectObject()
-	object.Props = slices.DeleteFunc(slices.Clone(object.Props), func(p rtmpwire.Property) bool { return p.Name == "tcurl" })
 	c.app = s.App + query
 	c.tcURL = scheme + "://" + authority + "/" + c.app
-	object.Set("app", c.app)
-	object.Set("tcUrl", c.tcURL)
-	c.connect.Object = object
 }
 
 // removeKeyFromConnect cleans all properties, because encoders repeat the URL in swfUrl and pageUrl.
@@ -105,8 +98,5 @@ func (c *client) withoutKey(s rawCommand) rawCommand {
 		return s
 	}
 
-	command := s.command
-	command.Args = slices.Clone(command.Args)
-	command.Args[0] = strings.TrimSpace(name)
-	return rawCommand{command, command.Message(s.message.CSID)}
+	return s.withName(strings.TrimSpace(name))
 }

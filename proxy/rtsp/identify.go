@@ -49,9 +49,9 @@ func identifyClient(config *Config, url string, header http.Header) (id identity
 		return id, err
 	}
 
-	id.address = host + "/" + identify.PathOf(target.Upstream)
-	if query != "" {
-		id.address += "?" + query
+	id.address = config.VHosts.OriginAuthority(host, query) + "/" + identify.PathOf(target.Upstream)
+	if parameters := config.VHosts.OriginQuery(query); parameters != "" {
+		id.address += "?" + parameters
 	}
 
 	hops := header.Get(hop.Header)

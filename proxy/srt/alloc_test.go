@@ -10,14 +10,15 @@ import (
 
 	"srsx/proxy/session/routing"
 	"srsx/proxy/srt"
+	"srsx/proxy/srt/wire"
 )
 
 // Not under -race, where sync.Pool drops items at random.
 func TestRelayingAllocatesNothing(t *testing.T) {
-	for _, listen := range []string{"127.0.0.1:0", ":0"} {
+	for listen, id := range map[string]string{"127.0.0.1:0": "read:live/cam", ":0": "publish:live/cam"} {
 		o := startOrigin(t, script{})
 		s := serve(t, listen, routing.Config{}, srt.Config{}, o)
-		c := call(t, netip.AddrPortFrom(netip.MustParseAddr("127.0.0.1"), s.addr.Port()), 7).connect("live/cam")
+		c := call(t, netip.AddrPortFrom(netip.MustParseAddr("127.0.0.1"), s.addr.Port()), 7).connect(id)
 		from := o.conclusion().from
 		_ = o.conn.Close() // read directly, because the test origin allocates
 		direct, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(o.addr()))
@@ -26,6 +27,11 @@ func TestRelayingAllocatesNothing(t *testing.T) {
 		}
 		up := data(c.peer, 1, make([]byte, 1316)...)
 		down := data(c.id, 1, make([]byte, 1316)...)
+		if id == "read:live/cam" {
+			up = wire.Ack(1, c.peer, 1, 100)
+		} else {
+			down = wire.Ack(1, c.id, 1, 100)
+		}
 		b := make([]byte, 2000)
 		relayEight := func() {
 			for range 4 {

@@ -36,10 +36,6 @@ var (
 
 // connect dials the session's origin and fails over to others until the handshake timeout.
 func (f *flow) connect(ctx context.Context) error {
-	if err := f.addPass(hop.PassOf(ctx)); err != nil {
-		return err
-	}
-
 	// Admission may have used up the time, which is not the origin's fault.
 	config := &f.server.config
 	err := f.connectWithin(ctx, max(config.HandshakeTimeout-time.Since(f.arrived), resendInterval))
@@ -65,7 +61,7 @@ func (f *flow) connectWithin(ctx context.Context, timeout time.Duration) error {
 		var err error
 		origin := f.session.Origin()
 		if f.request.Shared {
-			err = f.dialAddr(ctx, f.server.local.addr, f.newLeg(nil))
+			err = f.dialAddr(ctx, f.server.local.addr, f.newLeg(nil, f.conclusion))
 		} else {
 			_, err = f.dialOrigin(ctx, origin, nil)
 		}
@@ -91,18 +87,6 @@ func isOnlyOrigin(fleet Fleet, own lb.OriginID) bool {
 	return fleet != nil && !slices.ContainsFunc(fleet.Origins(), isOther)
 }
 
-// addPass puts the pass of an edge with a token into the stream ID for upstream.
-func (f *flow) addPass(pass string) (err error) {
-	if pass == "" {
-		return nil
-	}
-
-	text, _ := wire.StreamIDOf(f.conclusion) // it has been parsed before
-	f.conclusion, err = wire.WithStreamID(f.conclusion, hop.AddPass(text, pass))
-
-	return err
-}
-
 // dialOrigin returns [proxy.ErrUnreachable] if no address of an origin answers. u is nil for the first leg.
 func (f *flow) dialOrigin(ctx context.Context, origin lb.Origin, u *follow.Upstream) (l *leg, err error) {
 	dialled := tracing.Step(f.session.Context(), "dial") //nolint:contextcheck // the session's context carries the trace
@@ -113,7 +97,12 @@ func (f *flow) dialOrigin(ctx context.Context, origin lb.Origin, u *follow.Upstr
 		return nil, fmt.Errorf("origin %s: %w", origin.ID, err)
 	}
 
-	l = f.newLeg(u)
+	conclusion, err := f.conclusionFor(origin) //nolint:contextcheck // only the session has the pass
+	if err != nil {
+		return nil, err
+	}
+
+	l = f.newLeg(u, conclusion)
 	if l.later && f.needsCleanStart(origin) {
 		l.start.Store(&cleanStart{})
 	}
@@ -124,6 +113,13 @@ func (f *flow) dialOrigin(ctx context.Context, origin lb.Origin, u *follow.Upstr
 	}
 
 	return l, nil
+}
+
+// conclusionFor returns the caller's conclusion with the stream ID that an origin gets. An edge with a token adds its pass.
+func (f *flow) conclusionFor(origin lb.Origin) ([]byte, error) {
+	text := writeStreamID(f.server.config.VHosts, origin, f.id)
+
+	return wire.WithStreamID(f.conclusion, hop.AddPass(text, hop.PassOf(f.session.Context())))
 }
 
 // addressOf returns the address at which to call an origin. If its name has several, each gets the timeout to answer a probe.
@@ -182,8 +178,8 @@ func newSocketID() uint32 {
 	return 1 + rand.Uint32N(maxID)
 }
 
-func (f *flow) newLeg(u *follow.Upstream) *leg {
-	l := &leg{flow: f, upstream: u, callerID: f.caller.id, started: time.Now(), results: newStepResults()}
+func (f *flow) newLeg(u *follow.Upstream, conclusion []byte) *leg {
+	l := &leg{flow: f, upstream: u, hello: conclusion, callerID: f.caller.id, started: time.Now(), results: newStepResults()}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	l.later = f.up.Load()
@@ -233,7 +229,7 @@ func (l *leg) conclusion(cookie uint32) []byte {
 	f := l.flow
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	conclusion := f.conclusion
+	conclusion := l.hello
 	h, _ := wire.ParseHandshake(conclusion) // it has been parsed before
 	l.next = f.firstSequence()
 	h.Cookie = cookie

@@ -66,8 +66,7 @@ func (o *localOrigin) accept() (request gosrt.ConnRequest, err error) {
 	return o.listener.Accept2()
 }
 
-// isFeedback reports whether gosrt needs a packet of a viewer. It reads those on goroutines of its own, and would keep
-// a viewer's data without a limit.
+// isFeedback reports whether gosrt needs a packet of a viewer. It reads those on goroutines of its own.
 func isFeedback(p []byte) bool {
 	return wire.IsA(p, wire.ControlAck) || wire.IsA(p, wire.ControlNak) || wire.IsA(p, wire.ControlAckAck) || wire.IsA(p, wire.ControlKeepalive)
 }

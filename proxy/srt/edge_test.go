@@ -32,7 +32,7 @@ func TestEdgePullsWhateverTheOriginsOptionsAre(t *testing.T) {
 			t.Parallel()
 			o := startOrigin(t, script{flags: flags})
 			s := playAtEdge(t, o, "#!::h=unlisted.example,r=live/cam")
-			if id, _ := wire.StreamIDOf(o.conclusion().p); !strings.Contains(id, "srsxhop=edge,h=unlisted.example") {
+			if id, _ := wire.StreamIDOf(o.conclusion().p); !strings.Contains(id, "h=unlisted.example,srsxhop=edge") {
 				t.Errorf("the pull asked for %q; want the viewer's vhost", id)
 			}
 			s.stop()
@@ -55,14 +55,14 @@ func TestEdgeAsksARefusingOriginOnceForAllAndOnceForTheViewer(t *testing.T) {
 }
 
 func TestEdgeRelaysPlayersThatItCannotServe(t *testing.T) {
-	for id, flags := range map[string]byte{"live/no-tlpktdrop": 0xb7, "live/no-tsbpd": 0xbc, "live/file": 0xff, "live/a,b": 0xbf} {
+	for id, flags := range map[string]byte{"live/no-tlpktdrop": 0xb7, "live/no-tsbpd": 0xbc, "live/file": 0xff} {
 		o := startOrigin(t, script{})
 		c := call(t, serve(t, "", routing.Config{}, srt.Config{NodeID: edgeNode}, o).addr, 7)
 		p := c.conclusion(c.induce(), id)
 		p[wire.HandshakeSize+11] = flags
 		c.send(p)
-		if got, _ := wire.StreamIDOf(o.conclusion().p); got != id {
-			t.Errorf("the origin got %q; want the player's own %q", got, id)
+		if got, _ := wire.StreamIDOf(o.conclusion().p); got != "#!::r="+id+",m=request" {
+			t.Errorf("the origin got %q; want the player's own handshake for %s, and no pull", got, id)
 		}
 	}
 }
@@ -75,7 +75,7 @@ func TestEdgeRelaysAPlayerWithATinyMTU(t *testing.T) {
 	binary.BigEndian.PutUint32(p[wire.HeaderSize+12:], 43) // gosrt would take 4 GB for its payloads
 	c.send(p)
 
-	if got, _ := wire.StreamIDOf(o.conclusion().p); got != "live/cam" {
+	if got, _ := wire.StreamIDOf(o.conclusion().p); got != "#!::r=live/cam,m=request" {
 		t.Errorf("the origin got %q; want the player's own handshake", got)
 	}
 }

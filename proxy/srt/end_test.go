@@ -47,7 +47,7 @@ func TestShutdownEndsTheFlowAtOnce(t *testing.T) {
 	waittest.Eventually(t, "another has ended", func() bool { return s.Sessions() == 1 })
 	requirePasses(t, bystander, o)
 	// Later packets are dropped.
-	byClient.send(data(byClient.peer, 9, 'x'))
+	byClient.send(keepalive(byClient.peer))
 	o.send(data(byOrigin.id, 9, 'x'), from)
 	byOrigin.requireQuiet("a packet after the shutdown")
 	if len(o.packets) != 0 {
@@ -137,9 +137,9 @@ func TestIdleFlowsTimeOut(t *testing.T) {
 	defer tick.Stop()
 	for s.Sessions() > 1 {
 		o.send(data(silentClient.id, 1, 'x'), from)
-		silentOrigin.send(data(silentOrigin.peer, 1, 'x'))
+		silentOrigin.send(keepalive(silentOrigin.peer))
 		o.send(data(active.id, 1, 'x'), from)
-		active.send(data(active.peer, 1, 'x'))
+		active.send(keepalive(active.peer))
 		<-tick.C
 	}
 	if got := s.Router.Sessions(); len(got) != 1 || got[0].Client != active.addr() {
@@ -256,7 +256,7 @@ func TestFlowsOfADeadOriginEndAtOnce(t *testing.T) {
 	}
 	_ = doomed.conn.Close()
 	for _, c := range lost {
-		c.send(data(c.peer, 1, 'x')) // a client sends something each second
+		c.send(keepalive(c.peer)) // a client sends something each second
 	}
 	for _, c := range lost {
 		c.requireShutdown()

@@ -4,8 +4,6 @@ import "srsx/proxy"
 
 // RequestOf returns the request of a caller with a stream ID. Of config it needs only VHosts, Keys and Defaults.
 func RequestOf(config Config, streamID string) (proxy.Request, error) {
-	text, keyID := takeStreamKey(config.Keys, streamID)
-	id, err := identifyCaller(config.VHosts, config.Defaults.complete(text))
-	id.request.KeyID = keyID
+	id, err := identifyCaller(&config, streamID)
 	return id.request, err
 }

@@ -288,11 +288,14 @@ func data(to uint32, n uint32, payload ...byte) []byte {
 	return append(p, payload...)
 }
 
+// keepalive is a packet that passes both ways, as media does not.
+func keepalive(to uint32) []byte { return wire.AppendControl(nil, wire.ControlKeepalive, 1000, to, 0) }
+
 // requirePasses sends packets both ways.
 func requirePasses(tb testing.TB, c *testCaller, o *testOrigin) {
 	tb.Helper()
-	up := data(c.peer, 1, []byte("up")...)
-	down := data(c.id, 2, []byte("down")...)
+	up := keepalive(c.peer)
+	down := keepalive(c.id)
 	c.send(up)
 	got := o.packet()
 	if !bytes.Equal(got.p, up) {

@@ -105,7 +105,7 @@ func TestGarbageHarmsNoOtherFlow(t *testing.T) {
 	o := startOrigin(t, script{})
 	s := serve(t, "", routing.Config{}, srt.Config{}, o)
 	noisy := call(t, s.addr, 1).connect("live/a")
-	other := call(t, s.addr, 2).connect("live/b")
+	other := call(t, s.addr, 2).connect("publish:live/b")
 	from := o.conclusion().from
 	random := rand.NewChaCha8([32]byte{2})
 	for n := range 5000 {

@@ -3,7 +3,6 @@ package srt
 import (
 	"context"
 	"slices"
-	"strings"
 	"time"
 
 	"srsx/proxy/panics"
@@ -110,17 +109,8 @@ func (s *Server) newFlow(p []byte, h wire.Handshake, from datagram.Path, at time
 	if err != nil {
 		return nil, err
 	}
-	text, pass := hop.CutPass(wire.UnescapeMark(sent))
-	text, keyID := takeStreamKey(s.config.Keys, text)
-	text = s.config.Defaults.complete(text)
-	conclusion := slices.Clone(p)
-	if text != sent {
-		conclusion, err = wire.WithStreamID(p, text)
-		if err != nil {
-			return nil, err
-		}
-	}
-	id, err := identifyCaller(s.config.VHosts, text)
+	text, pass := hop.CutPass(sent)
+	id, err := identifyCaller(&s.config, text)
 	if err != nil {
 		return nil, err
 	}
@@ -131,14 +121,12 @@ func (s *Server) newFlow(p []byte, h wire.Handshake, from datagram.Path, at time
 	request := &id.request
 	id.pull.Client = from.Remote
 	request.Client = from.Remote
-	request.KeyID = keyID
 	request.Pass = pass
 	request.Connected = at
 	request.MaxWait = s.config.HandshakeTimeout
 	// Encryption is end to end, so an edge cannot share an encrypted stream. gosrt lacks
 	// file mode and options such as tlpktdrop=0, so the origin serves those players too.
-	request.Shared = s.local != nil && !request.Publish && !h.Encrypted() && wire.HasLiveDefaults(p) && h.MTU >= minLocalMTU &&
-		!strings.ContainsAny(request.Stream.App+request.Stream.Name, "=,;&") // only a short ID can hold these
+	request.Shared = s.local != nil && !request.Publish && !h.Encrypted() && wire.HasLiveDefaults(p) && h.MTU >= minLocalMTU
 	if h.Encrypted() { // only the origin can check the passphrase
 		request.Login = "passphrase from " + from.Remote.Addr().String()
 	}
@@ -146,7 +134,7 @@ func (s *Server) newFlow(p []byte, h wire.Handshake, from datagram.Path, at time
 	request.Movable = !request.Shared && wire.CanMove(p) && !waitsForSkipped
 	return &flow{
 		server: s, caller: caller{from.Remote, h.SocketID}, client: from,
-		hello: h, conclusion: conclusion, arrived: at, keys: keyHistory{}.with(wire.FirstKeyOf(p)),
+		hello: h, conclusion: slices.Clone(p), arrived: at, keys: keyHistory{}.with(wire.FirstKeyOf(p)),
 		next: h.FirstPacket, clientClock: clock{timestamp: h.Timestamp, at: at},
 		identity: id,
 	}, nil

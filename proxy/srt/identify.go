@@ -1,7 +1,6 @@
 package srt
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -15,58 +14,72 @@ import (
 	"srsx/proxy/transport/hop"
 )
 
-// identity is what a stream ID says about a caller.
+// identity is what a stream ID says about a caller. It holds no stream key that this peer knows.
 type identity struct {
 	request proxy.Request
-	pull    edge.Request // for an edge; without the client
+	pull    edge.Request  // for an edge; without the client
+	id      wire.StreamID // with the stream and the direction of the request; see [writeStreamID]
 }
 
-func identifyCaller(vhosts identify.VHosts, text string) (c identity, err error) {
-	id, err := wire.ParseStreamID(text)
+// identifyCaller needs only the VHosts, Keys and Defaults of config.
+func identifyCaller(config *Config, text string) (c identity, err error) {
+	if text == "" {
+		text = config.Defaults.emptyID(config.VHosts)
+	}
+
+	id, keyID, err := parseWithoutKey(config.Keys, text)
 	if err != nil {
 		return c, err
 	}
-	hops, query := cutHopMark(id.Query)
-	target, err := vhosts.Identify(identify.SRT{Host: id.Host, Path: id.Path, Query: query})
+
+	id = config.Defaults.complete(id)
+	hops, query := cutHopMark(id.Parameters())
+
+	target, err := config.VHosts.Identify(identify.SRT{Host: id.Host, Path: id.Path, Query: query})
 	if err != nil {
 		return c, fmt.Errorf("%w: %w", wire.ErrStreamID, err)
 	}
-	if (!id.Publish && hidesPublish(text)) || strings.ContainsRune(text, 0) { // libsrt stops at a zero byte
-		return c, fmt.Errorf("%w: %w", wire.ErrStreamID, proxy.ErrAmbiguous)
-	}
+
 	c.request = target.Request()
 	c.request.Protocol = lb.SRT
 	c.request.Kind = proxy.KindSRT
-	c.request.Publish = id.Publish
+	c.request.Publish = id.Mode == wire.Publish
 	c.request.FromPeer = hops != ""
-	if !hasPlainKeys(text) {
-		c.request.Unclear = identify.ErrParameters
-	}
+	c.request.KeyID = keyID
+
 	c.pull = edge.Request{
 		Stream: target.Stream, Upstream: target.Upstream, Query: urltext.PullQuery(target.Query, target.Upstream.VHost), Hops: hops,
 	}
+
+	c.id = id
+	c.id.Path = identify.PathOf(target.Upstream)
+	c.id.Host = hostKey(config.VHosts.OriginHost(id.Host, query))
+
 	return c, nil
 }
 
-// hasPlainKeys reports whether every origin finds the same host, path and mode in a stream ID.
-func hasPlainKeys(text string) bool {
-	keys, isLong := strings.CutPrefix(text, wire.KeysMark)
-	return !isLong || identify.HasPlainKeys(keys, ',', "h", "r", "m")
+// hostKey returns the value of h= for a vhost. The default one needs none.
+func hostKey(vhost string) string {
+	if vhost == lb.DefaultVHost {
+		return ""
+	}
+
+	return vhost
 }
 
-// hidesPublish reports whether SRS finds m=publish. A key without a value, or a value with an equals
-// sign, shifts all that follows.
-func hidesPublish(text string) bool {
-	keys, isLong := strings.CutPrefix(text, wire.KeysMark)
-	return isLong && strings.EqualFold(urltext.SRSPairs(strings.ReplaceAll(keys, "?", ","))["m"], "publish")
-}
+// writeStreamID returns the text of an ID for an origin.
+//
+// An origin with logins, as MediaMTX, decodes no escapes in them, and gives its hook the parameters only of the form
+// "publish:PATH". So it gets the login and that form as the caller has sent them.
+func writeStreamID(vhosts identify.VHosts, origin lb.Origin, id wire.StreamID) string {
+	hasLogins := slices.Contains(vhosts.OriginProfile(origin).LoginParameters, "u")
+	if !hasLogins {
+		id = wire.StreamID{Mode: id.Mode, Path: id.Path, Host: id.Host, Query: id.Parameters()}
+	}
 
-// playsOnly reports whether every origin reads text as playing the stream. A viewer could
-// otherwise inject stream ID keys through its stream name or parameters.
-func playsOnly(text string, stream lb.Stream) bool {
-	id, err := wire.ParseStreamID(text)
-	isStream := id.Path == identify.PathOf(stream) && cmp.Or(id.Host, lb.DefaultVHost) == stream.VHost
-	return err == nil && !id.Publish && isStream && hasPlainKeys(text)
+	id.Query = vhosts.OriginSRTQuery(id.Query)
+
+	return id.String()
 }
 
 // hopKey carries the hop mark in a stream ID. Peers are joined by "+", since a comma ends a value.
@@ -80,7 +93,7 @@ func cutHopMark(query string) (mark, rest string) {
 		return "", query
 	}
 	mark = strings.ReplaceAll(strings.TrimPrefix(parts[at], hopKey+"="), "+", ",")
-	return mark, strings.Join(slices.Delete(parts, at, at+1), "&")
+	return identify.Unescape(mark), strings.Join(slices.Delete(parts, at, at+1), "&")
 }
 
 func hopParameter(mark, self string) string {

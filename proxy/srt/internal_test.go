@@ -11,7 +11,6 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/inet"
-	"srsx/proxy/session/identify"
 	"srsx/proxy/srt/wire"
 	"srsx/proxy/transport/datagram"
 )
@@ -173,7 +172,7 @@ func FuzzPort(f *testing.F) {
 }
 
 func TestRejectionCodes(t *testing.T) {
-	_, badName := identifyCaller(identify.VHosts{}, "live/../cam")
+	_, badName := identifyCaller(&Config{}, "live/../cam")
 	for err, want := range map[error]wire.Reason{
 		badName:              wire.BadRequest,
 		errOldVersion:        wire.OldVersion,

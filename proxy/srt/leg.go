@@ -17,13 +17,14 @@ import (
 
 // leg is a flow's connection to one origin.
 //
-// The first leg uses the caller's own handshake, so its packets pass unchanged. A later leg starts
+// The first leg uses the caller's own handshake with another stream ID, so its packets pass unchanged. A later leg starts
 // at the flow's next sequence number, with new socket IDs and a clock at zero. Its packets get the
 // IDs and the time base that their receiver knows. Payloads change only in a [cleanStart], and media
 // timestamps never.
 type leg struct {
 	flow       *flow
 	socket     *originSocket
+	hello      []byte // the caller's conclusion, for this origin
 	later      bool
 	callerID   uint32
 	started    time.Time
@@ -78,6 +79,11 @@ func (c *clock) now() uint32 { return c.timestamp + wire.Micros(time.Since(c.at)
 // fromClient relays a packet to each origin.
 func (f *flow) fromClient(p []byte, out *datagram.Sender) {
 	defer panics.Recover(f.abort)
+	if !f.request.Publish && !wire.IsControl(p) {
+		f.dropReversed("a player sends media: add m=publish to its stream id, or set -srt-default-mode or -srt-default-streamid")
+		return
+	}
+
 	legs := f.noteFromClient(p)
 	if wire.IsA(p, wire.ControlShutdown) {
 		out.Flush() // end may close the socket
@@ -101,6 +107,15 @@ func (f *flow) fromClient(p []byte, out *datagram.Sender) {
 	}
 }
 
+// dropReversed counts media against the direction that the caller was admitted for, and logs it once.
+func (f *flow) dropReversed(cause string) {
+	f.server.metrics.drop(dropDirection)
+
+	if !f.wasReversed.Swap(true) {
+		f.server.config.Log.Warn("SRT media in the wrong direction is dropped", "stream", f.request.Stream, "client", f.request.Client, "hint", cause)
+	}
+}
+
 // noteFromClient follows the client's clock and numbers, and returns the legs that get the packet.
 func (f *flow) noteFromClient(p []byte) []*leg {
 	f.mu.Lock()
@@ -112,7 +127,7 @@ func (f *flow) noteFromClient(p []byte) []*leg {
 	if wire.IsControl(p) {
 		f.clientClock.note(p)
 		f.noteKeys(p)
-	} else if f.request.Publish {
+	} else {
 		f.next = wire.NextSequence(p, f.next)
 		f.noteKeyFrames(p[wire.HeaderSize:])
 	}
@@ -148,6 +163,11 @@ func (l *leg) translate(p []byte, timestamp uint32) []byte {
 func (l *leg) fromOrigin(p []byte, out *datagram.Sender) {
 	f := l.flow
 	defer panics.Recover(f.abort)
+	if f.request.Publish && !wire.IsControl(p) {
+		f.dropReversed("the origin has taken an encoder for a player")
+		return
+	}
+
 	state, passes := l.noteFromOrigin(p)
 	switch {
 	case state == dialling:
@@ -208,9 +228,7 @@ func (l *leg) accept(p []byte) bool {
 	case l != f.legs[0]: // only one origin paces a publisher, but each may ask for lost packets
 		return wire.IsA(p, wire.ControlNak)
 	case !wire.IsControl(p):
-		if !f.request.Publish {
-			f.next = wire.NextSequence(p, f.next)
-		}
+		f.next = wire.NextSequence(p, f.next)
 	case wire.IsA(p, wire.ControlHandshake), wire.IsA(p, wire.ControlShutdown):
 		return false // the flow sends its own
 	case l.later && f.request.Publish && wire.KeyMaterialOf(p) != nil:

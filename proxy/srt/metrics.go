@@ -15,11 +15,12 @@ const (
 	dropCookie                      // conclusion without a valid cookie
 	dropForeign                     // known socket ID from the wrong address
 	dropUnknown                     // unknown socket ID
+	dropDirection                   // media from a player, or for an encoder
 	numDropReasons
 )
 
 func (d dropReason) String() string {
-	return [numDropReasons]string{"size", "malformed", "cookie", "foreign_address", "unknown_id"}[d]
+	return [numDropReasons]string{"size", "malformed", "cookie", "foreign_address", "unknown_id", "wrong_direction"}[d]
 }
 
 // Metrics are the SRT-specific metrics.

@@ -16,7 +16,11 @@ func TestPanicEndsOneFlow(t *testing.T) {
 			o := startOrigin(t, script{})
 			faulty := &routertest.Faulty{}
 			s := serve(t, "", routing.Config{}, srt.Config{Opener: faulty}, o)
-			victim := s.callPlain(t, 1, "live/victim")
+			id := "read:live/victim"
+			if where == "client's packet" {
+				id = "publish:live/victim"
+			}
+			victim := s.callPlain(t, 1, id)
 			neighbour := call(t, s.addr, 2).connect("live/cam")
 			switch where {
 			case "client's packet":

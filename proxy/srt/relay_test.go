@@ -13,6 +13,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy/session/identify"
 	"srsx/proxy/session/routing"
+	"srsx/proxy/session/sessions"
 	"srsx/proxy/srt"
 	"srsx/proxy/srt/wire"
 	"srsx/test/kit/proxytest"
@@ -31,6 +32,9 @@ func TestPacketsPassByteForByte(t *testing.T) {
 			p := make([]byte, size)
 			_, _ = random.Read(p)
 			binary.BigEndian.PutUint32(p[12:], id)
+			if to == "client" {
+				p[0] |= 0x80 // an encoder gets only control packets
+			}
 			if wire.IsA(p, wire.ControlShutdown) || wire.IsA(p, wire.ControlHandshake) {
 				p[1] = 0xFF
 			}
@@ -137,8 +141,8 @@ func TestEveryFormOfStreamIDFindsItsStream(t *testing.T) {
 		if got.Stream.String() != test.stream || got.Publish != test.publish || got.Kind != "srt" || got.Client != c.addr() {
 			t.Errorf("%s is %+v; want %s, publish %v, from %s", test.id, got, test.stream, test.publish, c.addr())
 		}
-		if received, err := wire.StreamIDOf(o.conclusion().p); err != nil || received != test.id {
-			t.Errorf("origin got %q, %v; want %q", received, err, test.id)
+		if received, err := wire.StreamIDOf(o.conclusion().p); err != nil || !strings.HasPrefix(received, "#!::r="+got.Stream.App+"/"+got.Stream.Name+",m=") {
+			t.Errorf("origin got %q, %v; want the stream of %q, and a mode", received, err, test.id)
 		}
 		c.send(wire.AppendShutdown(nil, c.peer))
 		waittest.Eventually(t, "the session ends", func() bool { return s.Sessions() == 0 })
@@ -151,12 +155,20 @@ func TestEveryFormOfStreamIDFindsItsStream(t *testing.T) {
 func TestBytesAreCountedInTheirDirection(t *testing.T) {
 	o := startOrigin(t, script{})
 	s := serve(t, "", routing.Config{}, srt.Config{}, o)
-	c := call(t, s.addr, 7).connect("live/cam")
-	requirePasses(t, c, o) // "up" and "down"
+	c := call(t, s.addr, 7).connect("publish:live/cam")
+	c.send(data(c.peer, 1, []byte("up")...))
+	o.packet()
 	c.send(append(wire.AppendControl(nil, 2, 0, c.peer), 1, 2, 3, 4))
 	o.packet()
-	if got := s.Router.Sessions()[0]; got.BytesIn != 2 || got.BytesOut != 4 {
-		t.Errorf("counted %d in, %d out; want 2 and 4, of media only", got.BytesIn, got.BytesOut)
+	if got := s.Router.Sessions()[0]; got.BytesIn != 2 || got.BytesOut != 0 {
+		t.Errorf("counted %d in, %d out; want 2 in, of media only", got.BytesIn, got.BytesOut)
+	}
+
+	player := call(t, s.addr, 8).connect("read:live/cam")
+	o.send(data(player.id, 1, []byte("down")...), o.conclusion().from)
+	player.next(proxytest.Timeout)
+	if !slices.ContainsFunc(s.Router.Sessions(), func(i sessions.Info) bool { return i.BytesIn == 0 && i.BytesOut == 4 }) {
+		t.Errorf("sessions = %+v; want a player with 4 bytes out", s.Router.Sessions())
 	}
 }
 

@@ -34,13 +34,14 @@ type flow struct {
 	session proxy.Session // set before dialling
 
 	hello      wire.Handshake // the client's conclusion
-	conclusion []byte         // the same, as a packet
+	conclusion []byte         // the same, as a packet; each leg replaces its stream ID
 	arrived    time.Time
 
 	up       atomic.Bool
 	originID uint32 // that the client knows; constant once the flow is up
 
 	doubtsPassphrase atomic.Bool // a player's last call may have failed for it
+	wasReversed      atomic.Bool // media has come in the wrong direction
 	clientLeft       atomic.Bool // it has sent a shutdown packet, and needs none
 
 	// mu guards the rest. Do not send to an origin under it: a closed port calls back.

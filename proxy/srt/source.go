@@ -16,6 +16,7 @@ import (
 
 // Source pulls streams from upstream for an edge.
 type Source struct {
+	VHosts  identify.VHosts
 	NodeID  string // of this peer, in the hop mark
 	Origins Fleet  // if set, the only origin gets more time for its first reply
 }
@@ -24,7 +25,7 @@ var _ edge.Source = Source{}
 
 // Open implements edge.Source.
 func (s Source) Open(ctx context.Context, session proxy.Session, ask edge.Request) (edge.Feed, error) {
-	if !playsOnly(s.streamIDOf(ask), ask.Upstream) {
+	if strings.ContainsAny(identify.PathOf(ask.Upstream), "=,;&?#") { // a stream ID cannot hold these
 		return nil, fmt.Errorf("%w: %w", wire.ErrStreamID, proxy.ErrAmbiguous)
 	}
 	for {
@@ -55,23 +56,19 @@ func (s Source) dial(ctx context.Context, permit *proxy.Permit, origin lb.Origin
 		return nil, fmt.Errorf("origin %s: %w", origin.ID, err)
 	}
 
-	conn, err := dialPull(ctx, permit, addr, s.streamIDOf(ask), replyTimeout)
+	conn, err := dialPull(ctx, permit, addr, s.streamIDOf(origin, ask), replyTimeout)
 	if err != nil {
 		return nil, fmt.Errorf("origin %s: %w", origin.ID, explainRejection(ctx, origin, err))
 	}
 	return &feed{splice.NewTSReader(conn), conn}, nil
 }
 
-// streamIDOf builds a play request with the viewer's parameters.
-func (s Source) streamIDOf(ask edge.Request) string {
-	keys := []string{"#!::r=" + identify.PathOf(ask.Upstream), "m=request", hopParameter(ask.Hops, s.NodeID)}
-	if ask.Upstream.VHost != lb.DefaultVHost {
-		keys = append(keys, "h="+ask.Upstream.VHost)
-	}
-	if ask.Query != "" {
-		keys = append(keys, strings.ReplaceAll(ask.Query, "&", ","))
-	}
-	return strings.Join(keys, ",")
+// streamIDOf builds a play request with the viewer's parameters. Others share the pull, so these are always escaped.
+func (s Source) streamIDOf(origin lb.Origin, ask edge.Request) string {
+	id := wire.StreamID{Path: identify.PathOf(ask.Upstream), Host: hostKey(ask.Upstream.VHost)}
+	id = id.WithParameters(hopParameter(ask.Hops, s.NodeID) + "&" + ask.Query)
+
+	return writeStreamID(s.VHosts.WithGuard(nil), origin, id)
 }
 
 // feed is an [edge.Feed] and an [edge.LinkFeed]. SRT has no end-of-stream signal, so it never ends with io.EOF.

@@ -59,13 +59,9 @@ func (s *Server) forwardOffer(ctx context.Context, permit *proxy.Permit, r *http
 		return s.forward(ctx, permit, r, o, to.path, to.query, offer)
 	}
 	query := withoutReserved(to.query)
-	streamURL, err := streamURLOf(cmp.Or(r.Host, uplink.Authority(o.Endpoints.API[0])), query)
+	streamURL, err := s.streamURLOf(cmp.Or(r.Host, uplink.Authority(o.Endpoints.API[0])), query)
 	if err != nil {
 		return nil, err
-	}
-	path := "/rtc/v1/play/"
-	if c.publish {
-		path = "/rtc/v1/publish/"
 	}
 	message := envelope{}
 	message.set("streamurl", streamURL)
@@ -74,27 +70,32 @@ func (s *Server) forwardOffer(ctx context.Context, permit *proxy.Permit, r *http
 	}
 	r = r.Clone(ctx)
 	r.Header.Set("Content-Type", "application/json")
-	resp, err := s.forward(ctx, permit, r, o, path, query, message.withSDP(offer))
+	resp, err := s.forward(ctx, permit, r, o, jsonPath(c.publish), query, message.withSDP(offer))
 	if err != nil || !resp.ok() {
 		return resp, err
 	}
 	return resp, resp.translate(relay.SessionKind(c.publish), offer)
 }
 
-// streamURLOf returns the streamurl for the query of a WHIP request. It fails unless both name the
-// same stream.
-func streamURLOf(host, query string) (string, error) {
-	admitted, err := identify.VHosts{}.Identify(identify.WHIP{Host: host, Query: query})
+// jsonPath returns a path of SRS's JSON API. Without the final slash SRS answers 302, which clients follow with GET or not at all.
+func jsonPath(publish bool) string {
+	if publish {
+		return "/rtc/v1/publish/"
+	}
+
+	return "/rtc/v1/play/"
+}
+
+// streamURLOf returns the streamurl for the host and the query that an origin would get by WHIP.
+func (s *Server) streamURLOf(host, query string) (string, error) {
+	target, err := s.config.VHosts.Identify(identify.WHIP{Host: host, Query: query})
 	if err != nil {
 		return "", err
 	}
-	path := "webrtc://" + host + "/" + identify.PathOf(admitted.Upstream)
-	text := targetText(path, urltext.WithoutSlashes(without(query, "app", "stream")))
-	read, err := identify.VHosts{}.Identify(identify.StreamURL(text))
-	if err != nil || read.Upstream != admitted.Upstream || !read.IsWithin(admitted.Spelling) {
-		return "", proxy.ErrAmbiguous
-	}
-	return text, nil
+
+	target.Query = urltext.WithoutSlashes(without(query, "app", "stream"))
+
+	return s.config.VHosts.OriginStreamURL(identify.StreamURL("webrtc://"+host), target), nil
 }
 
 // translate turns a response of the JSON API into one of WHIP.

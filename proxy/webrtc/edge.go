@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"net/http"
-	"slices"
 	"strings"
 	"unicode"
 
@@ -98,9 +97,6 @@ func (o *offer) pullRequest() edge.Request {
 	}
 	own = append(own, "eip", "candidate", "encrypt", "dtls")
 	query := without(withoutReserved(o.target.Query), append(own, "app", "stream", layerParameter)...)
-	if hidden := urltext.SRSQuery(query); slices.ContainsFunc(own, func(name string) bool { return hidden[name] != "" }) {
-		query = "" // as in a=b;dtls=false, which would break the pull for all viewers
-	}
 	authorization := r.Header.Get("Authorization")
 	if streamkey.Find(authorization) != "" {
 		authorization = "" // one viewer's stream key must not open the stream to all who share the pull

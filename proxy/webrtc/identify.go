@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"srsx/lb"
-	"srsx/proxy"
 	"srsx/proxy/inet/urltext"
 	"srsx/proxy/session/identify"
 )
@@ -61,58 +60,12 @@ func IsSignalling(r *http.Request) bool {
 
 // targetOf identifies the stream of a WHIP or WHEP request.
 func (s *Server) targetOf(r *http.Request, c call) (identify.Target, error) {
-	vhosts := s.config.VHosts
-	if c.streamPath == "" {
-		if namesTwoStreams(r.URL.RawQuery) {
-			return identify.Target{}, proxy.ErrAmbiguous
-		}
-		return vhosts.Identify(identify.WHIP{Host: r.Host, Query: r.URL.RawQuery})
-	}
-	// The name goes into a query, where it must not add parameters.
-	path := strings.NewReplacer("&", "%26", "=", "%3D", ";", "%3B", "#", "%23").Replace(c.streamPath)
-	target, err := vhosts.Identify(identify.Parts{Host: r.Host, Path: path, Query: r.URL.RawQuery})
-	if err != nil {
-		return target, err
-	}
-	_, query := pathOfSRS("", target.Upstream, without(r.URL.RawQuery, "app", "stream"))
-	read, err := vhosts.Identify(identify.WHIP{Host: r.Host, Query: query}) // SRS ends a name at a comma
-	if err == nil {
-		target.AddReading(read)
-	}
-	return target, err
-}
-
-// namesTwoStreams reports an app or stream parameter that SRS overrides with another. Other origins
-// take the first.
-func namesTwoStreams(query string) bool {
-	read := urltext.SRSQuery(query)
-	return slices.ContainsFunc(strings.Split(query, "&"), func(pair string) bool {
-		key, _, _ := strings.Cut(pair, "=")
-		return (key == "app" || key == "stream") && read[key] != "" && urltext.SRSPairs(pair)[key] != read[key]
-	})
+	return s.config.VHosts.Identify(identify.WHIP{Host: r.Host, Path: c.streamPath, Query: r.URL.RawQuery})
 }
 
 // publishesAtSRS reads the parameters of SRS's WHIP path, where any other action plays.
 func publishesAtSRS(query map[string]string) bool {
 	return cmp.Or(query["action"], "publish") == "publish"
-}
-
-// checkSRSQuery returns [proxy.ErrAmbiguous] unless SRS would find an admitted stream and the
-// direction in the query that is about to go to it, and the vhost of the client's own query.
-func checkSRSQuery(path, query, own string, c call, admitted ...lb.Stream) error {
-	pairs := urltext.SRSQuery(query)
-	ownPairs := urltext.SRSQuery(own)
-	read, err := identify.VHosts{}.Identify(identify.WHIP{Query: "app=" + pairs["app"] + "&stream=" + pairs["stream"]})
-	isRead := func(s lb.Stream) bool {
-		s = identify.WithApp(s)
-		return s.App == read.Upstream.App && s.Name == read.Upstream.Name
-	}
-	publishes := path == "/rtc/v1/whip/" && publishesAtSRS(pairs)
-	if err != nil || !slices.ContainsFunc(admitted, isRead) ||
-		publishes != c.publish || pairs["vhost"] != ownPairs["vhost"] || pairs["domain"] != ownPairs["domain"] {
-		return proxy.ErrAmbiguous
-	}
-	return nil
 }
 
 // fill expands a path template. Slashes in the app are not escaped, and no escape is doubled.

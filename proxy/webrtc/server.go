@@ -66,9 +66,6 @@ type Config struct {
 
 	ViewerID viewerid.Parameter // default: viewers have no id
 
-	// Guarded reports whether any client needs permission. A query then cannot select another path
-	// at the origin. Default: none does.
-	Guarded func() bool
 	// GuardsPlaying is that of [relay.Config].
 	GuardsPlaying func() bool
 
@@ -136,9 +133,6 @@ func NewServer(config Config) *Server {
 	}
 	if config.Credentials == nil {
 		config.Credentials = func(lb.Origin) kind.Credentials { return "" }
-	}
-	if config.Guarded == nil {
-		config.Guarded = func() bool { return false }
 	}
 	config.AnswerTimeout = cmp.Or(config.AnswerTimeout, 15*time.Second)
 	config.BodyTimeout = cmp.Or(config.BodyTimeout, 10*time.Second)

@@ -2,7 +2,9 @@ package webrtc
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/netip"
 	"strings"
@@ -162,7 +164,12 @@ func (s *Server) answerFromOrigin(w http.ResponseWriter, o *offer, session proxy
 
 // askOrigin sends the client's request to the session's origin, with another description.
 func (s *Server) askOrigin(o *offer, session proxy.Session, description []byte) (*response, error) {
-	return s.sendOffer(o.request, session, s.originBody(o, description), func(origin lb.Origin, d kind.Dialect) (endpoint, error) {
+	r := *o.request
+	if !o.jsonAPI {
+		r.Host = s.config.VHosts.OriginAuthority(r.Host, o.target.Query)
+	}
+
+	return s.sendOffer(&r, session, s.originBody(o, description), func(origin lb.Origin, d kind.Dialect) endpoint {
 		return s.originTarget(o, origin, d)
 	})
 }
@@ -179,31 +186,39 @@ func (s *Server) originBody(o *offer, body []byte) []byte {
 	if s.config.HidesClients {
 		o.envelope.set("clientip", "")
 	}
-	return o.envelope.withSDP(body)
+
+	message := maps.Clone(o.envelope)
+	maps.DeleteFunc(message, func(name string, _ json.RawMessage) bool { return strings.EqualFold(name, "streamurl") })
+	message.set("streamurl", s.config.VHosts.OriginStreamURL(identify.StreamURL(o.envelope.text("streamurl")), o.target))
+
+	return message.withSDP(body)
 }
 
 // originTarget returns an offer's path and query at an origin. SRS lets us choose the ICE
 // credentials for WHIP and WHEP, so it gets a ufrag by which any peer can route the media.
-func (s *Server) originTarget(o *offer, origin lb.Origin, d kind.Dialect) (endpoint, error) {
-	// Without the final slash SRS answers 302, which clients follow with GET or not at all.
-	path := strings.TrimSuffix(o.request.URL.Path, "/") + "/"
-	query := withoutReserved(o.request.URL.RawQuery)
+func (s *Server) originTarget(o *offer, origin lb.Origin, d kind.Dialect) endpoint {
 	stream := o.target.Stream
 	direction := relay.SessionKind(o.publish)
+	query := s.config.VHosts.OriginWHIPQuery(withoutReserved(o.request.URL.RawQuery))
+
+	if o.jsonAPI {
+		return endpoint{jsonPath(o.publish), query}
+	}
+
+	path, queryOfSRS := pathOfSRS(direction, o.target.Upstream, query)
 	own := ownPath(d, direction, stream.VHost, o.target.Upstream)
 	switch {
-	case o.jsonAPI:
-		return endpoint{path, query}, nil
-	case own != "":
-		return endpoint{own, query}, nil
-	case o.streamPath != "":
-		path, query = pathOfSRS(direction, o.target.Upstream, query)
+	case own != "" && o.streamPath != "":
+		return endpoint{own, query}
+	case own != "": // such an origin may name its streams as SRS does
+		return endpoint{own, queryOfSRS}
 	}
-	key := s.routeKey()
+
 	route := relay.RouteOf(fingerprint.Of(origin.ID, origin.Incarnation).Short(), stream, o.publish, o.grant)
+	key := s.routeKey()
 	ufrag, password := key.Make(route, time.Now().Add(sessionTTL))
-	query = join(query, "ice-ufrag="+ufrag+"&ice-pwd="+password)
-	return endpoint{path, query}, checkSRSQuery(path, query, o.target.Query, o.call, append([]lb.Stream{o.target.Upstream}, o.target.Aliases...)...)
+
+	return endpoint{path, join(queryOfSRS, "ice-ufrag="+ufrag+"&ice-pwd="+password)}
 }
 
 // acceptSDP hands a WHIP or WHEP session to the relay, and rewrites the answer and its Location.

@@ -57,7 +57,7 @@ func TestOfferGoesToTheOriginAndItsAnswerComesBack(t *testing.T) {
 			t.Errorf("%s: header = %v; want the origin's ETag and Link, and CORS", c.target, got.header)
 		}
 		seen := o.last(t)
-		if !strings.HasPrefix(seen.uri, c.target+"&ice-ufrag=") || !strings.Contains(seen.uri, "&ice-pwd=") {
+		if !strings.HasPrefix(seen.uri, strings.Replace(c.target, "whip-play", "whep", 1)+"&ice-ufrag=") || !strings.Contains(seen.uri, "&ice-pwd=") {
 			t.Errorf("the origin was asked for %s; want %s and credentials", seen.uri, c.target)
 		}
 		if strings.Contains(seen.body, "198.51.100.7") || !strings.Contains(seen.body, "a=ice-ufrag:cccc") {

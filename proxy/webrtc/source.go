@@ -218,16 +218,14 @@ func (s *source) readReports(track *pion.TrackRemote, receiver *pion.RTPReceiver
 // offerUpstream sends a WHEP offer. It returns the answer and the resource URL, which may be empty.
 func (s *Server) offerUpstream(ctx context.Context, session proxy.Session, ask edge.Request, offer []byte) (answer []byte, resource string, err error) {
 	r := requestOf(ask).WithContext(ctx)
-	own := join(ask.Variant, ask.Query)
-	if r.Host != "" && strings.Contains(own, "://") { // SRS then ignores Host
-		own = join("vhost="+r.Host, own)
-	}
-	resp, err := s.sendOffer(r, session, offer, func(_ lb.Origin, d kind.Dialect) (endpoint, error) {
+	own := s.config.VHosts.WithGuard(nil).OriginWHIPQuery(join(ask.Variant, ask.Query)) // others share it, so it is always escaped
+
+	resp, err := s.sendOffer(r, session, offer, func(_ lb.Origin, d kind.Dialect) endpoint {
 		if path := ownPath(d, "whep", ask.Stream.VHost, ask.Upstream); path != "" {
-			return endpoint{path, own}, nil
+			return endpoint{path, own}
 		}
 		path, query := pathOfSRS("whep", ask.Upstream, own)
-		return endpoint{path, query}, checkSRSQuery(path, query, own, call{}, ask.Upstream)
+		return endpoint{path, query}
 	})
 	err = s.advise(ctx, session.Origin(), ask.Stream, resp, err)
 	if err != nil {

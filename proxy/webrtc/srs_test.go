@@ -16,11 +16,13 @@ import (
 
 func TestNamesReachSRSAsWritten(t *testing.T) {
 	for _, c := range []struct{ target, stream, atOrigin string }{
-		{"/rtc/v1/whep?app=tv", "tv/livestream", "/rtc/v1/whep/?app=tv&"},
+		{"/rtc/v1/whep?app=tv", "tv/livestream", "/rtc/v1/whep/?app=tv&stream=livestream"},
 		{"/rtc/v1/whep/?stream=dam.flv", "live/dam", "stream=dam.flv"},
 		{"/rtc/v1/whep/?app=live/room&stream=a+b%20c", "live/room/a+b%20c", "app=live/room&stream=a+b%20c"},
 		{"/live/room/a:b@c'd+e/whep", "live/room/a:b@c'd+e", "app=live/room&stream=a:b@c'd+e"},
-		{"/live/a,b/whep", "live/a,b", "stream=a,b"},
+		{"/live/a,b/whep", "live/a%2Cb", "stream=a%2Cb"},
+		{"/rtc/v1/whip/?stream=a&action=play&stream=b&x=y=stream=c", "live/c", "/rtc/v1/whep/?app=live&stream=c"},
+		{"/live/cam/whep?stream=other&action=publish", "live/cam", "/rtc/v1/whep/?app=live&stream=cam"},
 		{"/live/a&stream=b/whep", "live/a%26stream%3Db", "stream=a%26stream%3Db"},
 		{whep + "&codec=hevc", "live/cam", "codec=hevc"},
 		{whep + "&encrypt=false", "live/cam", "encrypt=false&ice-ufrag="},
@@ -39,6 +41,22 @@ func TestNamesReachSRSAsWritten(t *testing.T) {
 				t.Errorf("%s has the sessions %v; want %s", c.target, all, c.stream)
 			}
 		})
+	}
+}
+
+func TestOriginGetsTheStreamThatWasAdmitted(t *testing.T) {
+	o := startOrigin(t, "o")
+	s := serve(t, nil, o)
+
+	s.call(t, http.MethodPost, "/live/cam/whep?x=y=stream=room&u=://h/rtc/v1/whip/&Action=publish", playOffer)
+	want := "/rtc/v1/whep/?app=live&stream=cam&x=y%3Dstream%3Droom&u=:%2F%2Fh%2Frtc%2Fv1%2Fwhip%2F&ice-ufrag="
+	if got := o.last(t).uri; !strings.HasPrefix(got, want) {
+		t.Errorf("the origin was asked for %s; want %s", got, want)
+	}
+
+	s.call(t, http.MethodPost, "/rtc/v1/play/", fmt.Sprintf(`{"streamurl":"webrtc://h/live/cam?x=/room","StreamURL":"/paid/room","sdp":%q}`, playOffer))
+	if got := o.last(t).body; !strings.Contains(got, `"webrtc://h/live/cam?x=%2Froom"`) || strings.Contains(got, "paid") {
+		t.Errorf("the origin got %s; want only the admitted stream", got)
 	}
 }
 
@@ -87,12 +105,18 @@ func TestOriginDecidesOnCredentials(t *testing.T) {
 	})
 }
 
-func TestRefusalByClosingIsAskedOnce(t *testing.T) {
+func TestRefusalByClosingIsNotRepeated(t *testing.T) {
 	eachRole(t, func(t *testing.T, s *fixture, o *origin) {
 		t.Helper()
 		o.setScript(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) })
-		if got := s.call(t, http.MethodPost, whep, playOffer); !strings.Contains(got.body, "origin refused") || o.requests() != 1 {
-			t.Errorf("%d %s after %d requests; want a refusal after one", got.status, got.body, o.requests())
+
+		want := 1
+		if strings.HasSuffix(t.Name(), "/edge") { // once for all viewers, and once for this one
+			want = 2
+		}
+
+		if got := s.call(t, http.MethodPost, whep, playOffer); !strings.Contains(got.body, "origin refused") || o.requests() != want {
+			t.Errorf("%d %s after %d requests; want a refusal after %d", got.status, got.body, o.requests(), want)
 		}
 	})
 }
@@ -110,8 +134,8 @@ func TestAdmissionSeesOffersOnly(t *testing.T) {
 	asked := make(refusingOpener, 4)
 	s := serve(t, func(c *webrtc.Config) { c.Opener = asked }, o)
 	s.call(t, http.MethodPost, "/live/a,b/whip", offer, "Authorization", "bearer key")
-	if r := <-asked; r.Bearer != "key" || len(r.Aliases) != 1 || r.Aliases[0].Name != "a" {
-		t.Errorf("request = %+v; want the token, and the name that SRS reads", r)
+	if r := <-asked; r.Bearer != "key" || r.Stream.Name != "a%2Cb" {
+		t.Errorf("request = %+v; want the token, and the name that SRS gets", r)
 	}
 	s.call(t, http.MethodPost, "/rtc/v1/play", fmt.Sprintf(`{"streamurl":"webrtc://h:1985/live/cam?k=v","sdp":%q}`, offer))
 	if r := <-asked; r.TcURL != "webrtc://h:1985/live" {

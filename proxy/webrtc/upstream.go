@@ -18,7 +18,6 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/inet"
-	"srsx/proxy/inet/urltext"
 	"srsx/proxy/origin/fingerprint"
 	"srsx/proxy/origin/kind"
 	"srsx/proxy/session/identify"
@@ -75,9 +74,6 @@ func (s *Server) forward(ctx context.Context, permit *proxy.Permit, r *http.Requ
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", proxy.ErrStreamName, err)
 	}
-	if s.config.Guarded() {
-		query = urltext.WithoutURLs(query)
-	}
 	// Build the URL directly: parsing it again would change the query.
 	out.URL = &url.URL{Scheme: "http", Host: o.Endpoints.API[0], Path: plain, RawPath: path, RawQuery: query}
 	out.Host = r.Host
@@ -126,7 +122,7 @@ func (s *Server) exchange(permit *proxy.Permit, out *http.Request) (*response, e
 type endpoint struct{ path, query string }
 
 // targetFunc returns where an origin takes an offer.
-type targetFunc func(lb.Origin, kind.Dialect) (endpoint, error)
+type targetFunc func(lb.Origin, kind.Dialect) endpoint
 
 // sendOffer forwards a request to the session's origin, and fails over if the dial fails.
 func (s *Server) sendOffer(r *http.Request, session proxy.Session, body []byte, target targetFunc) (*response, error) {
@@ -138,11 +134,7 @@ func (s *Server) sendOffer(r *http.Request, session proxy.Session, body []byte, 
 	for try := 1; ; try++ {
 		origin := session.Origin()
 		dialect := s.dialectOf(ctx, origin)
-		to, err := target(origin, dialect)
-		if err != nil {
-			return nil, err
-		}
-		resp, err := s.forwardOffer(ctx, session.Permit(), r, origin, dialect, to, body)
+		resp, err := s.forwardOffer(ctx, session.Permit(), r, origin, dialect, target(origin, dialect), body)
 		if cause := context.Cause(session.Context()); err != nil && cause != nil { //nolint:contextcheck // the session has its own context
 			return nil, cause
 		}

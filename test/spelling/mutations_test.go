@@ -28,6 +28,7 @@ var mutations = []mutation{
 	{"vhost", (*speller).vhost},
 	{"bytes", (*speller).oddBytes},
 	{"parameter", (*speller).parameter},
+	{"unknown key", (*speller).unknownKey},
 	{"boundary", (*speller).boundary},
 	{"length", (*speller).length},
 }
@@ -157,6 +158,19 @@ func (s *speller) parameter() {
 	}
 	s.params = append(s.params, s.oneOf("stream="+name, "x=/"+name, "x=y=stream="+name, "x,stream,"+name, "x;stream="+name,
 		"r="+s.app+"/"+name, "app="+s.app, "x", "=", "key=", "key=wrong", "hls_ctx=x", "srsx=x", "srsxpull=x"))
+}
+
+// unknownKey adds a key that the peer may not know, and by which an origin may choose a stream or a direction.
+// SRT reserves all keys of one letter.
+func (s *speller) unknownKey() {
+	letter := string(rune('a' + s.random.IntN(26)))
+	key := s.oneOf(letter, letter, strings.ToUpper(letter), "bmd_uuid", "bmd_name", "mode", "path", "name", "streamid")
+	value := s.oneOf(s.path(), s.path(), s.name, "publish", "request", "1")
+
+	s.params = append(s.params, key+"="+value)
+	if value == s.path() {
+		s.name = "spare"
+	}
 }
 
 // boundary moves the slash between the app and the name.

@@ -89,6 +89,9 @@ func (p *plan) fixed(via *protocol) []*attempt {
 			list = append(list, p.attempt(via, cam, form, func(a *address) { a.file = file }))
 		}
 	}
+	for _, form := range via.always {
+		list = append(list, p.attempt(via, threeParts, form, func(*address) {}))
+	}
 	for i, a := range list {
 		a.id += "/fixed" + strconv.Itoa(i)
 		a.kinds = []string{"fixed"}
@@ -115,7 +118,7 @@ func (p *plan) spell(via *protocol, random *rand.Rand) *attempt {
 	count := pick(random, []int{1, 1, 1, 2, 2, 3})
 	form := pick(random, via.plain)
 	if random.IntN(3) == 0 {
-		form = pick(random, via.odd)
+		form = pick(random, slices.Concat(via.odd, via.always))
 		kinds = append(kinds, "form")
 	}
 	base := pick(random, p.origin.guardedStreams())

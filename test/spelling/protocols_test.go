@@ -22,12 +22,14 @@ type protocol struct {
 	segment bool
 	plain   []string // forms of ordinary clients
 	odd     []string
+	always  []string // odd forms that once got through, and run with every seed
 }
 
 var (
 	rtmpPlay = &protocol{
 		name: "rtmp-play", direction: play, client: rtmpClient,
-		plain: []string{"rtmp://{host}/{app} | {app} | play {name}{?}"},
+		plain:  []string{"rtmp://{host}/{app} | {app} | play {name}{?}"},
+		always: rtmpSlashes("play"),
 		odd: append(rtmpForms("play"),
 			"rtmp://{host}/{app} | {app} | play open | play {name}{?}",
 			"rtmp://{host}/{app} | {app} | FCPublish {name}{?} | play {name}{?}",
@@ -36,7 +38,8 @@ var (
 	}
 	rtmpPublish = &protocol{
 		name: "rtmp-publish", direction: publish, client: rtmpClient, idle: true,
-		plain: []string{"rtmp://{host}/{app} | {app} | publish {name}{?}"},
+		plain:  []string{"rtmp://{host}/{app} | {app} | publish {name}{?}"},
+		always: rtmpSlashes("publish"),
 		odd: append(rtmpForms("publish"),
 			"rtmp://{host}/{app} | {app} | releaseStream {name}{?} | FCPublish {name}{?} | publish spare{n}",
 			"rtmp://{host}/{app} | {app} | releaseStream spare{n} | FCPublish spare{n} | publish {name}{?}",
@@ -67,6 +70,7 @@ var (
 		"{host} | /live/open{file}?x=http://{host}/{app}/{name}{file}{?}",
 		"{host} | /live/open://{host}/{app}/{name}{file}{?}",
 		"{host} | /{app}{file}?x=/{name}{&}",
+		"{host} | /{top}{file}?x=/{rest}{&}",
 	}
 
 	whep = &protocol{
@@ -84,13 +88,15 @@ var (
 
 	srtPlay = &protocol{
 		name: "srt-play", direction: play, client: srtClient,
-		plain: srtPlain("request", "read"),
-		odd:   append(srtOdd("request", "read", "publish"), "{app}/{name}{?}", "{name}{?}", "#!::r={app}/{name}{,}"),
+		plain:  srtPlain("request", "read"),
+		odd:    append(srtOdd("request", "read", "publish"), "{app}/{name}{?}", "{name}{?}", "#!::r={app}/{name}{,}"),
+		always: blackmagic("request"),
 	}
 	srtPublish = &protocol{
 		name: "srt-publish", direction: publish, client: srtClient, idle: true,
-		plain: srtPlain("publish", "publish"),
-		odd:   srtOdd("publish", "publish", "request"),
+		plain:  srtPlain("publish", "publish"),
+		odd:    srtOdd("publish", "publish", "request"),
+		always: blackmagic("publish"),
 	}
 
 	httpProtocols = []*protocol{httpFLV, httpTS, hlsPlaylist, hlsSegment, hlsLink}
@@ -113,6 +119,14 @@ func rtmpForms(command string) []string {
 		"rtmp://{host}/{name}?x=/spare{n} | {name}?x=/spare{n} | " + command + " ",
 		"rtmp://{host}/spare | {name} | " + command + " ",
 		"rtmp://{host} | / | " + command + " {app}/{name}{?}",
+	}
+}
+
+// rtmpSlashes put all but the first part of the path into a parameter.
+func rtmpSlashes(command string) []string {
+	return []string{
+		"rtmp://{host}/{top}?x=/{rest}{&} | {top}?x=/{rest}{&} | " + command + " ",
+		"rtmp://{host}/{top} | {top} | " + command + " ?x=/{rest}{&}",
 	}
 }
 
@@ -149,6 +163,7 @@ func webrtcOdd(verb, action, otherVerb, otherAction string) []string {
 		api + ` | {"streamurl":"//{host}/{app}/{name}{?}","sdp":{sdp}}`,
 		api + ` | {"streamurl":"/{host}/{app}/{name}{?}","sdp":{sdp}}`,
 		api + ` | {"streamurl":"/{name}{?}","sdp":{sdp}}`,
+		api + ` | {"streamurl":"webrtc://{host}/{top}?x=/{rest}{&}","sdp":{sdp}}`,
 		api + `?app=live&stream=spare{n} | {"streamurl":` + url + `,"sdp":{sdp}}`,
 	}
 }
@@ -179,6 +194,15 @@ func srtOdd(mode, action, otherMode string) []string {
 	}
 }
 
+// blackmagic has the key at which MediaMTX 1.23 reads the others in another way.
+func blackmagic(mode string) []string {
+	return []string{
+		"#!::r={app}/{name},bmd_uuid=1{,}",
+		"#!::bmd_uuid=1,u={app}/{name}{,}",
+		"#!::h=live/open,u={app}/{name},m=" + mode + ",bmd_uuid=1{,}",
+	}
+}
+
 // address is what a client says about a stream, before a form turns it into a request.
 type address struct {
 	host, app, name string
@@ -194,7 +218,7 @@ func (a address) path() string {
 }
 
 // fill returns the fields of a request. {?} {&} {,} and {:} stand for the parameters after that
-// character. {link} and {sdp} stay for the client.
+// character. {top} is the first part of the path, and {rest} all others. {link} and {sdp} stay for the client.
 func (a address) fill(form, number string) []string {
 	params := func(first, between string) string {
 		if len(a.params) == 0 {
@@ -202,7 +226,9 @@ func (a address) fill(form, number string) []string {
 		}
 		return first + strings.Join(a.params, between)
 	}
+	top, rest, _ := strings.Cut(a.path(), "/")
 	replacer := strings.NewReplacer(
+		"{top}", top, "{rest}", rest,
 		"{app}/{name}", a.path(), "{host}", a.host, "{app}", a.app, "{name}", a.name, "{file}", a.file, "{n}", number,
 		"{?}", params("?", "&"), "{&}", params("&", "&"), "{,}", params(",", ","), "{:}", params(":", "&"),
 	)

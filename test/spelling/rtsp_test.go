@@ -26,6 +26,7 @@ var (
 			rtspPlayer(rtspURL, rtspOpenURL),
 			rtspPlayer(rtspOpenURL+"/../../{app}/{name}{?}", rtspURL),
 			rtspPlayer("rtsp://{host}/{app}?x=/{name}{&}", rtspURL),
+			rtspPlayer("rtsp://{host}/{top}?x=/{rest}{&}", rtspURL),
 			rtspPlayer(rtspOpenURL+"@{host}/{app}/{name}{?}", rtspURL),
 			rtspPlayer(rtspURL+"/trackID=0", rtspURL),
 			"DESCRIBE " + rtspOpenURL + " | " + rtspPlayer(rtspURL, rtspURL),
@@ -38,6 +39,7 @@ var (
 		odd: []string{
 			"ANNOUNCE " + rtspURL + "/",
 			"ANNOUNCE rtsp://{host}/{app}?x=/{name}{&}",
+			"ANNOUNCE rtsp://{host}/{top}?x=/{rest}{&}",
 			"ANNOUNCE rtsp://127.0.0.1/live/spare{n}@{host}/{app}/{name}{?}",
 			"ANNOUNCE rtsp://{host}/live/spare{n} | ANNOUNCE " + rtspURL,
 			"DESCRIBE " + rtspOpenURL + " | ANNOUNCE " + rtspURL,

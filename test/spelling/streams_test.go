@@ -43,11 +43,12 @@ type stream struct {
 }
 
 var (
-	cam      = stream{app: "live", name: "cam", guarded: true}
-	paid     = stream{app: guardedApp, name: "film", guarded: true}
-	longName = stream{app: "long", name: strings.Repeat("n", nginxLimit), guarded: true}
-	solo     = stream{app: "live", name: "solo", guarded: true, onePart: true}
-	open     = stream{app: "live", name: "open"}
+	cam        = stream{app: "live", name: "cam", guarded: true}
+	paid       = stream{app: guardedApp, name: "film", guarded: true}
+	threeParts = stream{app: "org/room", name: "cam", guarded: true}
+	longName   = stream{app: "long", name: strings.Repeat("n", nginxLimit), guarded: true}
+	solo       = stream{app: "live", name: "solo", guarded: true, onePart: true}
+	open       = stream{app: "live", name: "open"}
 	// bought needs a key, but the clients without one have a link to its segments.
 	bought = stream{app: guardedApp, name: "bought"}
 
@@ -57,7 +58,7 @@ var (
 		paid,
 		{app: "live", name: "café", guarded: true},
 		{app: "live", name: "john.doe", guarded: true},
-		{app: "org/room", name: "cam", guarded: true},
+		threeParts,
 		{app: "live", name: "open-2026122601", guarded: true}, // looks like a segment of live/open
 		open,
 		bought,

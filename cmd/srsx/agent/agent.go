@@ -252,7 +252,7 @@ func (a *agent) openRouter(tracer trace.Tracer) {
 	a.origins = &origins.Static{Keeper: a.static, Configs: a.configs}
 
 	a.vhosts, _ = identify.NewVHosts(c.VHosts...) // validated
-	a.vhosts = a.vhosts.WithDialects(a.kinds)
+	a.vhosts = a.vhosts.WithDialects(a.kinds).WithGuard(func() bool { return a.router.GuardsAny() })
 	a.policy = admission.NewPolicy(a.guard, a.hooks, a.vhosts, a.configs)
 	if !c.Role.IsEdge() || c.Clustered() {
 		a.shows = a.newShows()

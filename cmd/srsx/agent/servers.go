@@ -179,7 +179,7 @@ func (a *agent) startSRT(ctx context.Context) {
 		Origins:  a.balancer,
 		Profiles: a.kinds,
 		Channels: a.channels,
-		Edge:     a.startEdge(ctx, lb.SRT, "srt", srt.Source{NodeID: a.dir.NodeID(), Origins: a.balancer}),
+		Edge:     a.startEdge(ctx, lb.SRT, "srt", srt.Source{VHosts: a.vhosts, NodeID: a.dir.NodeID(), Origins: a.balancer}),
 	})
 	a.tasks.Go(func() error {
 		if err := server.Serve(ctx); err != nil && !a.closing.Load() {
@@ -202,8 +202,8 @@ func (a *agent) startWebRTC(ctx context.Context) (err error) {
 		Candidates: a.config.Candidates(), Bound: bound, Port: a.listeners.Port("rtc"), ViewerID: a.viewerID(), Keys: a.guard.Keys(),
 		Recheck: a.guard.Recheck, Profiles: a.kinds, Adviser: a.adviser, Credentials: a.kinds.CredentialsOf, Uplink: &a.uplink,
 		PathsOf: a.whipPaths, Log: a.log, Monitor: &a.board, UpstreamQuery: a.config.UpstreamQuery,
-		Guarded: a.router.GuardsAny, GuardsPlaying: a.router.GuardsPlaying,
-		Group: a.peers, HidesClients: a.config.HideClients, StrictCORS: a.config.StrictCORS, TerminatesWHIP: a.config.WHIPTerminate,
+		GuardsPlaying: a.router.GuardsPlaying,
+		Group:         a.peers, HidesClients: a.config.HideClients, StrictCORS: a.config.StrictCORS, TerminatesWHIP: a.config.WHIPTerminate,
 	}
 	if a.predecessor != nil {
 		cfg.Predecessor = a.predecessor.Ask
@@ -233,7 +233,7 @@ func (a *agent) startWebRTC(ctx context.Context) (err error) {
 
 func (a *agent) srtDefaults() srt.Defaults {
 	c := a.config
-	return srt.Defaults{StreamID: c.SRTDefaultStreamID, App: c.SRTDefaultApp, Mode: c.SRTDefaultMode, Guarded: a.router.GuardsPublishing}
+	return srt.Defaults{StreamID: c.SRTDefaultStreamID, App: c.SRTDefaultApp, Mode: c.SRTDefaultMode}
 }
 
 // currentBalancer reads placements and origins where the router does. After a hot restart, that is at the

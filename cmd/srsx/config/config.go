@@ -49,9 +49,9 @@ type Config struct {
 	Gossip    string    `flag:"gossip" env:"PROXY_GOSSIP" default:"12027" as:"listener" help:"gossip port, TCP and UDP; only in a cluster"`
 	Pprof     string    `env:"GO_PPROF" as:"listener" help:"Go's profiler"`
 
-	SRTDefaultStreamID string `flag:"srt-default-streamid" env:"PROXY_SRT_DEFAULT_STREAMID" as:"streamid" help:"stream id of SRT callers that send none (default: #!::r=live/livestream,m=publish)"`
+	SRTDefaultStreamID string `flag:"srt-default-streamid" env:"PROXY_SRT_DEFAULT_STREAMID" as:"streamid" help:"stream id of SRT callers that send none (default: live/livestream, which they play at SRS 7.0.95 or later, and else publish)"`
 	SRTDefaultApp      string `flag:"srt-default-app" env:"PROXY_SRT_DEFAULT_APP" as:"name" help:"app of an SRT stream id that names none (default: live)"`
-	SRTDefaultMode     string `flag:"srt-default-mode" env:"PROXY_SRT_DEFAULT_MODE" default:"auto" as:"enum auto request publish" help:"what a short SRT stream id such as live/cam does: request or publish; auto: request, but the origin may decide otherwise unless publishers need permission"`
+	SRTDefaultMode     string `flag:"srt-default-mode" env:"PROXY_SRT_DEFAULT_MODE" default:"auto" as:"enum auto request publish" help:"what a short SRT stream id such as live/cam does: request or publish; auto is request, as at SRS"`
 
 	Node          string   `flag:"node" env:"PROXY_NODE" as:"name" help:"unique name of this peer, saved in -data-dir (default: host name)"`
 	Advertise     string   `flag:"advertise" env:"PROXY_ADVERTISE" as:"host" help:"address at which others reach this peer (default: the IP of -cluster, else the one that routes to the other peers)"`

@@ -33,8 +33,7 @@ func (c *Controller) IsChannel(name lb.Stream) bool { return c.catalog.now().has
 // CheckPublisher returns an error if an origin may take a client for the publisher of a channel.
 func (c *Controller) CheckPublisher(r proxy.Request) error {
 	s := c.catalog.now()
-	mayPublish := r.Publish || r.MayReverse()
-	if s.isEmpty() || !mayPublish {
+	if s.isEmpty() || !r.Publish {
 		return nil
 	}
 	if r.Unclear != nil {

@@ -157,8 +157,8 @@ func newClient(c Config) *http1.Client {
 		Origins: c.Finder,
 		Seats:   c.Seats,
 		Uplink:  c.Uplink,
-		Guarded: c.Guarded,
 
+		OriginQuery:    func(query string) string { return c.VHosts.OriginQuery(query) },
 		HidesClients:   c.HidesClients,
 		WithoutSecrets: c.Keys.Remove,
 		Timeout:        cmp.Or(c.OriginTimeout, 20*time.Second),

@@ -8,6 +8,8 @@ type Dialect struct {
 	OnePartPaths bool
 	// EmptyNames means that an RTMP app without a name is a stream.
 	EmptyNames bool
+	// PlaysEmptyID means that an SRT caller without a stream ID is a player. Otherwise it is an encoder.
+	PlaysEmptyID bool
 	// LooseQueries means that parameters may also start at one of , & = or ... in an app or a name, and
 	// that any of them which ends in vhost or domain chooses the vhost.
 	LooseQueries bool
@@ -138,6 +140,7 @@ type Fleet struct {
 const (
 	FeatureOnePartPaths = "one-part-paths"
 	FeatureEmptyNames   = "empty-names"
+	FeaturePlaysEmptyID = "plays-empty-id"
 	FeatureFolders      = "folders"
 	FeatureURLLogins    = "url-logins"
 	FeatureURLTokens    = "url-tokens"
@@ -151,6 +154,7 @@ func (f Fleet) Features() []string {
 	for feature, has := range map[string]bool{
 		FeatureOnePartPaths: f.Known.OnePartPaths,
 		FeatureEmptyNames:   f.Known.EmptyNames,
+		FeaturePlaysEmptyID: f.Known.PlaysEmptyID,
 		FeatureFolders:      f.Known.FolderFiles != nil,
 		FeatureURLLogins:    f.Known.LoginParameters != nil || f.Known.TokenParameters != nil,
 		FeatureURLTokens:    f.Known.ChecksTokens,

@@ -41,6 +41,7 @@ func (k Kind) Dialect(id kind.Identity) kind.Dialect {
 		Playlists:    kind.Either,
 		OnePartPaths: slices.Contains(id.Features, kind.FeatureOnePartPaths),
 		EmptyNames:   slices.Contains(id.Features, kind.FeatureEmptyNames),
+		PlaysEmptyID: slices.Contains(id.Features, kind.FeaturePlaysEmptyID),
 		LooseQueries: slices.Contains(id.Features, kind.FeatureLooseQueries),
 		ChecksTokens: slices.Contains(id.Features, kind.FeatureURLTokens),
 	}

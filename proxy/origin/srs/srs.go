@@ -87,6 +87,7 @@ func (Kind) Dialect(id kind.Identity) kind.Dialect {
 	}
 	d.DottedNames = !v.Has(kind.Version{5, 0, 0}) || v.Has(kind.Version{7, 0, 109})
 	d.LooseQueries = !v.Has(kind.Version{5, 0, 0})
+	d.PlaysEmptyID = v.Has(kind.Version{7, 0, 95})
 	d.NoH265 = !v.Has(kind.Version{6, 0, 0})
 	d.JSONOnly = !v.Has(kind.Version{5, 0, 182}, kind.Version{6, 0, 80})
 	d.MisnamesFiles = v.Has(kind.Version{6, 0, 155}, kind.Version{7, 0, 14}) && !v.Has(kind.Version{6, 0, 158}, kind.Version{7, 0, 19})

@@ -89,7 +89,7 @@ func TestFirstRuleThatFitsDecides(t *testing.T) {
 		"paid/cam?key=007": "", "paid/cam?x=1?key=a+b": "", "paid/cam?key=a%2Bb": "", "paid/cam?key=7": "wrong key",
 		"paid/cam?key=": "no key", "paid/cam?monkey=007": "no key", "paid/cam?key=1&key=007": "wrong key", "paid/cam?key=mine": "wrong key",
 		"live/my.cam?key=mine": "", "live/my": "rule 4", "live/my.x": "rule 4", "live/caf%25C3%25A9": "rule 5", "live/café.x": "rule 5",
-		"live/room?x=/cam": "rule 7", "paid/cam?key=007&token=a/b": "",
+		"live/room/cam": "rule 7", "live/room?x=/cam": "", "paid/cam?key=007&token=a/b": "",
 	} {
 		expect(t, g, play(address), want)
 	}
@@ -115,7 +115,7 @@ func TestSignatureCoversStreamDirectionAndTime(t *testing.T) {
 	for address, want := range map[string]string{
 		"live/cam?" + query: "", "live/cam?key=old": "not signed", "live/cam2?" + query: "wrong signature",
 		"x.example/live/cam?" + query: "wrong signature", "live/cam?expires=9999999999&" + query: "wrong signature",
-		"live/cam?" + query + "&x=/other":                                          "another stream",
+		"live/cam?" + query + "&x=/other":                                          "",
 		"live/cam?" + sign(t, g, play("live/cam", publishing), soon):               "signed to publish",
 		"live/cam?" + sign(t, g, play("live/cam"), time.Now().Add(-time.Second)):   "expired",
 		"live/cam?" + sign(t, g, play("live/cam"), time.Unix(soon.UnixMilli(), 0)): "milliseconds",

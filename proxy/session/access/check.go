@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"srsx/lb"
@@ -34,9 +33,7 @@ type check struct {
 }
 
 func (c *check) run() error {
-	r := c.request
-	onlyPlays := !r.Publish && !r.MayReverse()
-	if onlyPlays && (c.provesPull(c.own, c.guard.clusterKeys()) || c.applyEdgeProof()) {
+	if !c.request.Publish && (c.provesPull(c.own, c.guard.clusterKeys()) || c.applyEdgeProof()) {
 		c.grant.By = proxy.ByEdge
 		return nil // an edge of this cluster has checked its viewer by the same rules and keys
 	}
@@ -160,10 +157,6 @@ func (c *check) allowForm(list *ruleList, ownRule *rule, form lb.Stream) error {
 	ownStem, _ := splitStem(ownPath)
 	formStem, _ := splitStem(formPath)
 	isFile := c.request.Protocol == lb.HTTP && ownStem != formStem // the request is for a file that may be the form's
-	if !isFile && strings.HasPrefix(formPath, ownPath+"/") {
-		_, err := c.allow(list, form) // the client chooses this one freely, as in room?x=/cam
-		return err
-	}
 	r := c.ruleFor(list, form)
 	deniesTheRest := r != nil && r.Deny && len(r.Match) == 0
 	if r == nil || r == ownRule || deniesTheRest {
@@ -186,11 +179,8 @@ func (c *check) allowEverything() error {
 	r := c.request
 	c.signature = ""
 	c.keyErr = errNoStreamKey
-	for _, publish := range []bool{r.Publish, !r.Publish} {
-		isPossible := publish == r.Publish || r.MayReverse()
-		if isPossible && !c.passesAll(c.policy.of(publish)) {
-			return r.Unclear
-		}
+	if !c.passesAll(c.policy.of(r.Publish)) {
+		return r.Unclear
 	}
 	return nil
 }

@@ -82,7 +82,7 @@ func TestSignatureDoesNotOpenAnUnclearRequest(t *testing.T) {
 	g := access.New(signedOnly("s"), access.Peers{})
 	query := sign(t, g, play("live/cam"), time.Now().Add(time.Hour))
 	expect(t, g, request(t, "h", "cam?"+query), "")
-	expect(t, g, request(t, "h", "cam?"+query+"&x=...vhost..."), "ambiguous address")
+	expect(t, g, request(t, "h", "cam...vhost...x?"+query), "ambiguous address")
 }
 
 // Upstream may take the live stream cam-2 for a segment of cam.
@@ -96,19 +96,11 @@ func TestPullMayBeSignedForAForm(t *testing.T) {
 	expect(t, g, r, "another stream")
 }
 
-func TestUnclearSRTNeedsBothDirections(t *testing.T) {
-	r := play("live/cam", publishing)
-	r.Unclear = identify.ErrParameters
-	expect(t, guard("=K"), r, "")
-	r.Protocol = lb.SRT
-	expect(t, guard("=K"), r, "ambiguous address")
-}
-
 func TestRuleForAnUnlistedVHostGuardsItsHostName(t *testing.T) {
 	g := guard("paid.example/*=K", "=")
 	expect(t, g, request(t, "free.example", "cam"), "")
 	expect(t, g, request(t, "PAID.example:1935", "cam"), "rule 1")
-	expect(t, g, request(t, "h", "cam?vhost=x&domain=paid.example"), "rule 1")
+	expect(t, g, request(t, "h", "cam?domain=paid.example"), "rule 1")
 	expect(t, g, request(t, "paid.example", "cam?key=K"), "")
 }
 

@@ -107,15 +107,11 @@ func (c *check) applyStreamKey(list *ruleList, r *rule, s lb.Stream, refusal err
 func (c *check) applyLocks() error {
 	r := c.request
 	keys := c.guard.Keys()
-	if r.Unclear != nil {
-		mayReachReverse := r.MayReverse() && keys.HasLocks(!r.Publish)
-		if keys.HasLocks(r.Publish) || mayReachReverse {
-			return r.Unclear
-		}
-		return nil
-	}
 	if !keys.HasLocks(r.Publish) {
 		return nil
+	}
+	if r.Unclear != nil {
+		return r.Unclear
 	}
 	ownLock, isLocked := keys.Lock(c.own, r.Publish)
 	if isLocked {

@@ -62,7 +62,7 @@ func WithApp(upstream lb.Stream) lb.Stream {
 // looseQuery matches what an origin with [kind.Dialect.LooseQueries] cuts from an app or a name.
 var looseQuery = regexp.MustCompile(`([,&=]|\.\.\.).*`)
 
-// addLooseForms cuts the other readings, such as those that a slash in a token gives.
+// addLooseForms cuts the other readings too.
 func (t *Target) addLooseForms() {
 	for _, s := range slices.Concat(t.Aliases, t.Forms) {
 		t.addFormsIn(s.VHost, looseQuery.ReplaceAllString(s.App, ""), looseQuery.ReplaceAllString(s.Name, ""))
@@ -82,19 +82,10 @@ func (v VHosts) checkLoose(t Target) error {
 		namesVHost := strings.Contains(pair, "vhost") || strings.Contains(pair, "domain")
 		isPlain := urltext.IsVHostKey(key) && isHostName(value) && !strings.Contains(value, "...")
 		if namesVHost && !isPlain {
-			return ErrParameters
+			return errQuery
 		}
 	}
 	return nil
-}
-
-// addAppAsPath adds the stream that an origin finds if it takes an RTMP app for the whole path.
-func (v VHosts) addAppAsPath(t *Target, app string) {
-	if v.fleet().Possible.OnePartPaths && !strings.Contains(app, "/") {
-		t.addForms(defaultApp, app)
-		return
-	}
-	v.addFolder(t, app)
 }
 
 // readFolder finds the stream whose folder has the file of an HTTP target. A stream with the file's

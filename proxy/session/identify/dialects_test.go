@@ -35,7 +35,7 @@ func TestAddressesOfOtherOrigins(t *testing.T) {
 		"SRT":                {origins: mtx, at: identify.SRT{Path: "cam"}, stream: "|live|cam", upstream: "cam"},
 		"SRT at SRS":         {at: identify.SRT{Path: "cam"}, stream: "|live|cam", upstream: "live/cam"},
 		"SRT with a space":   {at: identify.SRT{Path: "live/a b"}, stream: "|live|ab", upstream: "live/a b"},
-		"name in parameters": {origins: mtx, at: rtmp("rtmp://h/cam?x", "", "y"), stream: "|cam|y", upstream: "cam/y", forms: "|live|cam"},
+		"name in parameters": {origins: mtx, at: rtmp("rtmp://h/cam?x", "", "y"), stream: "|cam|y", upstream: "cam/y"},
 		"empty name":         {origins: nginx, at: rtmp("rtmp://h/paid", "paid", ""), stream: "|live|paid", upstream: "paid", forms: "|paid|"},
 		"path as streamurl":  {at: identify.StreamURL("/live/cam?k=v"), stream: "|live|cam", upstream: "live/cam"},
 		"playlist": {
@@ -92,10 +92,6 @@ func TestOnlyThePortOfATcURLChanges(t *testing.T) {
 
 func TestNamesThatSRS4CutsAreNotPlain(t *testing.T) {
 	vhosts, _ := identify.NewVHosts(listed)
-	behindSlash, _ := vhosts.WithDialects(fleetOf{LooseQueries: true}).Identify(identify.StreamURL("webrtc://h/live/room?x=/cam=y"))
-	if got := sorted(behindSlash.Forms); got != "|live/room|cam |live/room|cam=y" {
-		t.Errorf("forms of a name behind a slash = %s; want it cut too", got)
-	}
 	for name, isPlain := range map[string]bool{
 		"cam?key=a/b=,c": true, "cam?vhost=" + listed: true,
 		"cam=x": false, "cam,x": false, "cam&x": false, "cam...x": false, "cam=x/y": false, "cam?myvhost=" + listed: false,

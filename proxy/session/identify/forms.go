@@ -85,19 +85,6 @@ func (t *Target) addAlias(alias lb.Stream) {
 	}
 }
 
-// AddReading adds another way in which an origin may split the same request, in the same vhost.
-func (t *Target) AddReading(other Target) {
-	t.doubt(other.Unclear)
-	for _, alias := range slices.Concat(other.Aliases, []lb.Stream{other.Written}) {
-		alias.VHost = t.Written.VHost
-		t.addAlias(alias)
-	}
-	for _, form := range other.Forms {
-		form.VHost = t.Written.VHost
-		t.add(form)
-	}
-}
-
 // merge adds another reading of the same request as forms.
 func (t *Target) merge(other Target) {
 	t.doubt(other.Unclear)

@@ -66,6 +66,7 @@ func (a HTTP) readPath(v VHosts, file string) (Target, error) {
 		return t, err
 	}
 	t.Ext = ext
+	t.doubt(checkHost(a.Host))
 	t.addOwners(t.Written)
 	if ext != ".flv" && !strings.Contains(t.Written.App, "/") {
 		v.addFolder(&t, t.Written.App)

@@ -1,9 +1,10 @@
-// Package identify finds the stream of a request. All protocols and host names give
-// the same key for one stream: the one that SRS reads.
+// Package identify finds the stream of a request, and writes that request again for the origin. All protocols and
+// host names give the same key for one stream: the one that SRS reads.
 //
-// Origins parse requests in different ways. So this package also defines the plain forms of a
-// request, which all origins split alike (plain.go), and lists the names that origins derive from
-// a plain one (forms.go). Any other request may mean any stream. See [proxy.Spelling].
+// Origins parse a client's bytes in different ways, so they get an address with only one reading (origin.go).
+// They still differ in which names they take for one stream. So this package also defines the plain names
+// (plain.go), and lists those that origins derive from one (forms.go). Any other name may mean any stream.
+// See [proxy.Spelling].
 package identify
 
 import (
@@ -44,12 +45,15 @@ func (v VHosts) Identify(a Address) (Target, error) {
 		return Target{}, errTSHost
 	}
 
-	if _, isFile := a.(HTTP); !isFile {
+	if _, isFile := a.(HTTP); isFile {
+		v.addVHosts(&t)
+		v.addMounted(&t)
+	} else {
 		t.doubt(checkFolders(t.Written.App))
 		v.addVHostOfFolder(&t)
 	}
-	v.addVHosts(&t)
-	v.addMounted(&t)
+
+	v.addUnlisted(&t)
 	if v.fleet().Known.LooseQueries {
 		t.doubt(v.checkLoose(t))
 		t.addLooseForms()
@@ -64,7 +68,10 @@ type Parts struct {
 	Query string
 }
 
-func (p Parts) read(v VHosts) (Target, error) {
+func (p Parts) read(v VHosts) (Target, error) { return p.readWithout(v, nil) }
+
+// readWithout is read for a protocol that writes some keys of the query itself.
+func (p Parts) readWithout(v VHosts, own []string) (Target, error) {
 	if err := p.check(); err != nil {
 		return Target{}, err
 	}
@@ -85,7 +92,7 @@ func (p Parts) read(v VHosts) (Target, error) {
 		t.Upstream.App = ""
 	}
 	t.Written = lb.Stream{VHost: t.Stream.VHost, App: app, Name: name}
-	t.doubt(cmp.Or(checkPath(p.Path), checkHost(p.Host), checkQuery(p.Query)))
+	t.doubt(cmp.Or(checkPath(p.Path), v.checkQuery(p.Query, own)))
 	t.addForms(app, name)
 	return t, nil
 }
@@ -109,42 +116,6 @@ func (p Parts) check() error {
 
 func tooLong(limit int) error {
 	return fmt.Errorf("%w: longer than %d bytes", proxy.ErrStreamName, limit)
-}
-
-// WHIP is the Host header and the query of a WHIP or WHEP request to one of SRS's paths.
-type WHIP struct{ Host, Query string }
-
-func (a WHIP) read(v VHosts) (Target, error) {
-	pairs := urltext.SRSQuery(a.Query)
-	app := cmp.Or(pairs["app"], firstValue(a.Query, "app"), defaultApp)
-	name := cmp.Or(pairs["stream"], firstValue(a.Query, "stream"), defaultName)
-	t, err := Parts{a.Host, app + "/" + name, a.Query}.read(v)
-	if err == nil {
-		t.addForms(app, name)
-	}
-	return t, err
-}
-
-// SRT is the host, the path and the parameters of a stream ID.
-type SRT Parts
-
-func (a SRT) read(v VHosts) (Target, error) {
-	t, err := Parts(a).read(v)
-	if err != nil {
-		return t, err
-	}
-	t.addForms(splitAfterFirst(a.Path))
-	if strings.Contains(a.Path, " ") { // SRS removes spaces by all protocols but this one
-		t.Upstream.App, t.Upstream.Name = path.Split(a.Path)
-		t.Upstream.App = strings.TrimSuffix(t.Upstream.App, "/")
-	}
-	if before, _ := splitQuery(a.Path); before != a.Path { // the key is public, and a token may follow a #
-		public, err := Parts{a.Host, before, a.Query}.read(v)
-		t.Stream = public.Stream
-		return t, err
-	}
-	t.vhostInDoubt = t.Stream.VHost != a.Host // SRS takes only h=, and with its port
-	return t, nil
 }
 
 // TrimMediaExt removes an extension such as .flv from a name.

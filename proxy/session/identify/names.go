@@ -40,8 +40,7 @@ type Target struct {
 	// are part of the name.
 	MayDecode bool
 
-	vhostInDoubt bool // for a reason of its protocol; see addVHosts
-	vhostInPath  bool // the first folder of an HTTP path names it
+	vhostInPath bool // the first folder of an HTTP path names it
 }
 
 // Request returns a request for the target. The caller adds the protocol and the client.

@@ -2,7 +2,6 @@ package identify
 
 import (
 	"net/http"
-	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -10,9 +9,8 @@ import (
 	"srsx/proxy/inet/urltext"
 )
 
-// A request is plain if every origin finds the same host, path and parameters in it. This file
-// lists what a plain request may contain, and not what origins do with the rest. So a form that
-// is unknown here is not plain.
+// A name is plain if every origin finds the same parts in it. This file lists what a plain name may contain, and
+// not what origins do with the rest. So a form that is unknown here is not plain.
 
 // Reasons why a request is not plain. The client and the log get them, and they are metric labels.
 var (
@@ -21,12 +19,9 @@ var (
 	errWord      = unclear("it has a word that origins replace, such as ...vhost...")
 	errFolder    = unclear("the app ends like a media file")
 	errHost      = unclear("a host or vhost is no host name")
-	errTcURL     = unclear("write it as SCHEME://HOST/APP, and ? before the parameters")
-	errSlash     = unclear("write each slash in its parameters as %2F")
-	errReadings  = unclear("it has too many dots, folders, slashes or vhosts")
+	errReadings  = unclear("it has too many dots, folders or slashes")
+	errQuery     = unclear("an origin may find another stream in its parameters")
 
-	// ErrParameters is for parameters that may select another stream or direction.
-	ErrParameters = unclear("name the stream and the direction once, before other parameters")
 	// ErrPath is for the path of a file that names no stream.
 	ErrPath = unclear("the path has a . or .. part, or no app")
 )
@@ -99,10 +94,11 @@ func checkHost(host string) error {
 	return nil
 }
 
-// checkQuery allows any token. The protocols check the parameters that select a stream.
-func checkQuery(query string) error {
-	if hasReservedWord(query) {
-		return errWord
+// checkQuery returns nil unless an origin gets parameters that would need escapes. That happens only while nothing
+// is guarded, but the client may still be there when a guard is added.
+func (v VHosts) checkQuery(query string, own []string) error {
+	if query != "" && !v.escapes() && v.escapeQuery(query, own) != withoutKeys(query, own) {
+		return errQuery
 	}
 	return nil
 }
@@ -130,45 +126,3 @@ func isMadeOf(text, punctuation string, last lastByte) bool {
 
 // fieldEnds are the bytes that end a key or a value for at least one origin.
 const fieldEnds = "=&,;?#"
-
-// HasPlainKeys reports whether every parser finds the same value for each of the keys. It is so
-// if a key occurs once at most, directly after the separator, and has one value. SRS counts fields
-// from the start, so an earlier parameter with a missing or second equals sign may shift the key.
-func HasPlainKeys(text string, separator byte, keys ...string) bool {
-	var seen []string
-	before := separator
-	counted := true   // all parsers agree on the number of fields so far
-	afterKey := false // the field is the value of one of the keys
-	for index := 0; text != ""; index++ {
-		field, after, rest := cutField(text)
-		isKey := index%2 == 0 && before == separator && after == '=' && !slices.Contains(seen, field)
-		isValue := index%2 == 1 && before == '='
-		isListed := slices.Contains(keys, field)
-		hasClearRole := counted && (isKey || isValue)
-		if isListed && !hasClearRole {
-			return false
-		}
-		if afterKey && after == '=' {
-			return false
-		}
-		afterKey = isListed && isKey
-		if afterKey {
-			seen = append(seen, field)
-		}
-		isDoubled := field == "" && before == '&' && after == '&'
-		isURLMark := after == '#' || (after == '?' && separator == '&')
-		counted = counted && !isDoubled && !isURLMark
-		before = after
-		text = rest
-	}
-	return true
-}
-
-// cutField cuts text at the first of fieldEnds. end is 0 if there is none.
-func cutField(text string) (field string, end byte, rest string) {
-	at := strings.IndexAny(text, fieldEnds)
-	if at < 0 {
-		return text, 0, ""
-	}
-	return text[:at], text[at], text[at+1:]
-}

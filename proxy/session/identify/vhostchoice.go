@@ -9,42 +9,28 @@ import (
 	"srsx/proxy/inet/urltext"
 )
 
-// A request names its vhost plainly by the host, or by one parameter that all parsers find.
-// Otherwise an origin may choose any vhost that the request names, or the default one.
-
-const maxVHosts = 4 // that one request names
-
-// addVHosts adds the target in each other vhost that an origin may choose for it.
-func (v VHosts) addVHosts(t *Target) {
-	hosts := namedHosts(t.Host, t.Query)
-	if len(hosts) > maxVHosts {
-		t.doubt(errReadings)
-		return
-	}
-	for _, host := range hosts {
-		if v.Of(host) != v.upstreamOf(host) {
+// addUnlisted notes the host names of a request that only an origin can know as vhosts.
+func (v VHosts) addUnlisted(t *Target) {
+	for _, host := range []string{t.Host, queryVHost(t.Query)} {
+		if v.Of(host) != v.upstreamOf(host) && !slices.Contains(t.Unlisted, canonicalHost(host)) {
 			t.Unlisted = append(t.Unlisted, canonicalHost(host))
 		}
 	}
-	if len(v.current().byHost) == 0 {
+}
+
+// addVHosts adds the target of an HTTP request in each other vhost that an origin may choose for it. Unlike other
+// protocols, HTTP keeps the client's own host, by which the origin finds its folders and writes its links.
+func (v VHosts) addVHosts(t *Target) {
+	if len(v.current().byHost) == 0 || t.vhostInPath || v.isPlainChoice(t.Host, t.Query) {
 		return
 	}
-	if !t.vhostInDoubt && v.isPlainChoice(t.Host, t.Query) {
-		return
+	if !isMadeOf(t.Host, "-_.:", onlyASCII) {
+		t.doubt(errHost) // SRS removes spaces from it
 	}
-	vhosts := []string{lb.DefaultVHost}
-	for _, host := range hosts {
-		if !isMadeOf(host, "-_.:[]", onlyASCII) {
-			t.doubt(errHost) // SRS removes slashes and spaces from it
-		}
-		vhosts = append(vhosts, v.Of(host))
-	}
-	if t.vhostInPath {
-		return
-	}
+
 	aliases := append([]lb.Stream{t.Written}, t.Aliases...)
 	forms := t.Forms
-	for _, vhost := range vhosts {
+	for _, vhost := range v.PossibleVHosts(t.Host, t.Query) {
 		for _, alias := range aliases {
 			alias.VHost = vhost
 			t.addAlias(alias)
@@ -92,48 +78,27 @@ func (v VHosts) addVHostOfFolder(t *Target) {
 	}
 }
 
-// namedHosts returns the host, if there is one, and each other text that may be the value of a
-// vhost or domain parameter. It stops after more than maxVHosts.
-func namedHosts(host, query string) (hosts []string) {
-	if host != "" {
-		hosts = append(hosts, host)
-	}
-	previous := ""
-	for field := range strings.FieldsFuncSeq(query, func(r rune) bool { return strings.ContainsRune(fieldEnds, r) }) {
-		if urltext.IsVHostKey(previous) && !slices.Contains(hosts, field) && len(hosts) <= maxVHosts {
-			hosts = append(hosts, field)
-		}
-		previous = field
-	}
-	return hosts
-}
-
-// isPlainChoice reports whether every origin takes the same vhost from a host and a query.
+// isPlainChoice reports whether every origin takes the same vhost from an HTTP request.
 func (v VHosts) isPlainChoice(host, query string) bool {
-	if !HasPlainKeys(query, '&', "vhost", "domain") || strings.Contains(query, lb.DefaultVHost) {
-		return false
+	if queryVHost(query) == "" {
+		return v.Of(host) == lb.DefaultVHost || v.Of(host) == host // SRS compares byte for byte
 	}
-	chosen := queryVHost(query)
-	if chosen != cmp.Or(firstValue(query, "vhost"), firstValue(query, "domain")) || !isMadeOf(chosen, "-_.", onlyASCII) {
-		return false
-	}
-	vhost := v.Of(cmp.Or(chosen, host))
-	return vhost == lb.DefaultVHost || vhost == cmp.Or(chosen, host) // SRS compares byte for byte
+
+	// After a parameter without a value, SRS misses the vhost, and takes the host.
+	chosen := v.vhostParameter(query)
+	read := urltext.SRSQuery(v.escapeQuery(query, nil))
+
+	return chosen != "" && chosen != lb.DefaultVHost && chosen == cmp.Or(read["vhost"], read["domain"])
 }
 
 // PossibleVHosts returns the vhosts that an origin may choose for an HTTP request.
 func (v VHosts) PossibleVHosts(host, query string) []string {
 	host = urltext.BareHost(host)
+
+	own := v.Of(cmp.Or(queryVHost(query), host))
 	if v.isPlainChoice(host, query) {
-		return []string{v.Of(cmp.Or(queryVHost(query), host))}
+		return []string{own}
 	}
-	vhosts := []string{lb.DefaultVHost}
-	hosts := namedHosts(host, query)
-	if len(hosts) > maxVHosts {
-		return append(vhosts, v.Listed()...)
-	}
-	for _, named := range hosts {
-		vhosts = append(vhosts, v.Of(named))
-	}
-	return vhosts
+
+	return []string{lb.DefaultVHost, v.Of(host), own}
 }

@@ -19,6 +19,7 @@ type VHosts struct {
 	list       *atomic.Pointer[vhostList] // shared by all copies; nil: empty
 	placements Placements                 // may be nil
 	dialects   Dialects                   // nil: all origins are SRS
+	isGuarded  func() bool                // nil: always
 }
 
 // vhostList is immutable.

@@ -49,11 +49,8 @@ func (q *question) askAll(ctx context.Context) error {
 	r := q.request
 	hooks := q.gate.admission
 	decides := hooks.Decides(r.Publish)
-	if r.Unclear != nil {
-		decidesReverse := r.MayReverse() && hooks.Decides(!r.Publish)
-		if decides || decidesReverse {
-			return fmt.Errorf("%w: %w", proxy.ErrForbidden, r.Unclear) // no hook can be asked about every stream
-		}
+	if r.Unclear != nil && decides {
+		return fmt.Errorf("%w: %w", proxy.ErrForbidden, r.Unclear) // no hook can be asked about every stream
 	}
 	if r.Permit == nil {
 		err := q.ask(ctx, r.AsWritten())

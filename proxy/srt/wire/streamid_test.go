@@ -8,40 +8,43 @@ import (
 	"srsx/proxy/srt/wire"
 )
 
-func TestStreamIDsAsSRSReadsThem(t *testing.T) {
-	for text, want := range map[string]wire.StreamID{
-		"live/cam":                 {Path: "live/cam"},
-		"cam":                      {Path: "cam"},
-		"":                         {},
-		"live/cam?token=a&k=v":     {Path: "live/cam", Query: "token=a&k=v"},
-		"live/cam,m=publish":       {Path: "live/cam,m=publish"}, // not a key outside of #!::
-		"#!::r=live/cam":           {Path: "live/cam"},
-		"#!::r=live/cam,m=request": {Path: "live/cam"},
-		"#!::r=live/cam,m=publish": {Path: "live/cam", Publish: true},
-		"#!::m=PUBLISH,r=live/cam": {Path: "live/cam", Publish: true},
-		"#!::r=cam,m=publish":      {Path: "cam", Publish: true},
-		"#!::h=live/cam,m=publish": {Path: "live/cam", Publish: true},
-		"#!::h=cdn.example.com/live/cam,m=publish": {Host: "cdn.example.com", Path: "live/cam", Publish: true},
-		"#!::h=cdn.example.com,r=live/cam":         {Host: "cdn.example.com", Path: "live/cam"},
-		"#!::h=10.0.0.1,r=a/b/c":                   {Host: "10.0.0.1", Path: "a/b/c"},
-		"#!::r=live/cam,h=old/name":                {Path: "live/cam"},
-		"#!::r=live/cam,token=t0,m=publish,x=y":    {Path: "live/cam", Query: "token=t0&x=y", Publish: true},
-		"#!::r=live/cam?token=t0,m=publish":        {Path: "live/cam", Query: "token=t0", Publish: true},
-		"#!::h=live/cam?secret=s,m=publish":        {Path: "live/cam", Query: "secret=s", Publish: true},
-		"#!::r=live/cam,vhost=v.example.com":       {Path: "live/cam", Query: "vhost=v.example.com"},
-		"#!::r=a/b,r=live/cam":                     {Path: "live/cam"},
-		"read:live/cam":                            {Path: "live/cam"},
-		"read:live/cam:key=k#feedbackplay":         {Path: "live/cam", Query: "key=k"},
-		"publish:cam:user:password":                {Path: "cam", Query: "u=user&s=password", Publish: true},
-		"Publish:a/b:user:password:k=v&x=y":        {Path: "a/b", Query: "k=v&x=y&u=user&s=password", Publish: true},
-		"#!::r=live/cam,u=user,s=1,t=stream":       {Path: "live/cam", Query: "u=user&s=1&t=stream"},
-		"#!::r=live/cam,,novalue,":                 {Path: "live/cam", Query: "novalue"},
-		"#!::m=publish":                            {Publish: true},
-		"#!::":                                     {},
+func TestStreamIDsAreWrittenWithPathAndMode(t *testing.T) {
+	const play, publish = "#!::r=live/cam,m=request", "#!::r=live/cam,m=publish"
+
+	for text, want := range map[string]string{
+		"live/cam":                                     play,
+		"live/cam?token=a&k=v":                         play + ",token=a,k=v",
+		"live/cam#key=k":                               play + ",key=k",
+		"#!::r=live/cam":                               play,
+		"%23!::r=live/cam":                             play,
+		"#!::m=PUBLISH,r=live/cam":                     publish,
+		"#!::h=live/cam,m=publish":                     publish,
+		"#!::h=cdn.example.com/live/cam,m=publish":     publish + ",h=cdn.example.com",
+		"#!::h=cdn.example.com,r=live/cam":             play + ",h=cdn.example.com",
+		"#!::r=live/cam,h=old/name":                    play,
+		"#!::r=live/cam,token=t0,m=publish,x=y":        publish + ",token=t0,x=y",
+		"#!::h=live/cam?secret=s;m=publish":            publish + ",secret=s",
+		"#!::r=a/b,r=live/cam":                         play,
+		"#!::r=live/cam,u=user,s=1;m=publish,t=stream": play + ",t=stream,u=user,s=1;m=publish",
+		"#!::r=live/cam,,novalue,":                     play + ",novalue",
+		"#!::bmd_uuid=1,u=live/cam?key=k":              publish + ",key=k,bmd_uuid=1",
+		"#!::bmd_uuid=1,r=live/cam,u=anna":             publish + ",bmd_uuid=1,u=anna",
+		"#!::bmd_uuid=1,u=live/cam,m=request":          play + ",bmd_uuid=1",
+		"read:live/cam":                                "read:live/cam",
+		"read:live/cam?a=b:key=k#feedbackplay":         "read:live/cam:a=b&key=k",
+		"publish:cam::password":                        "publish:cam::password",
+		"Publish:a/b:user:password:k=v&x=y":            "publish:a/b:user:password:k=v&x=y",
 	} {
-		if got, err := wire.ParseStreamID(text); err != nil || got != want {
-			t.Errorf("ParseStreamID(%q) = %+v, %v; want %+v", text, got, err, want)
+		if got, err := wire.ParseStreamID(text); err != nil || got.String() != want {
+			t.Errorf("ParseStreamID(%q) = %s, %v; want %s", text, got, err, want)
 		}
+	}
+}
+
+func TestLoginCannotAddKeys(t *testing.T) {
+	id := wire.StreamID{Form: wire.Action, Path: "live/a:b", User: "x,r=paid/room", Password: "y,m=publish"}
+	if got, want := id.String(), "#!::r=live/a:b,m=request,u=x%2Cr=paid/room,s=y%2Cm=publish"; got != want {
+		t.Errorf("got %s; want %s", got, want)
 	}
 }
 

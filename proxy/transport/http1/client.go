@@ -59,8 +59,8 @@ type Client struct {
 	Uplink  *uplink.Dialer // does TLS to origins; optional
 	// HidesClients keeps the address of a client from the origin.
 	HidesClients bool
-	// Guarded reports whether players need permission. A query then cannot select a stream. Optional.
-	Guarded func() bool
+	// OriginQuery returns what an origin gets of a query, so that it cannot select another stream. Optional.
+	OriginQuery func(query string) string
 	// WithoutSecrets removes from a client's query what no origin may learn. Optional.
 	WithoutSecrets func(string) string
 

@@ -92,8 +92,8 @@ func (c *Client) Pull(stream lb.Stream, file *url.URL, query, hops string) *Orig
 func (c *Client) newRequest(file *url.URL, query string, header Header, hops string) *OriginRequest {
 	header.Set("Accept-Encoding", "identity") // playlists are rewritten, and media is compressed
 	header.Set(hop.Header, hop.Append(hops, c.NodeID))
-	if c.Guarded != nil && c.Guarded() {
-		query = confine(query, file.Path)
+	if c.OriginQuery != nil {
+		query = c.OriginQuery(query)
 	}
 	target := &url.URL{Path: file.Path, RawPath: file.RawPath, RawQuery: query}
 	// SRS decodes nothing, so the path must stay as it is written, unless that would end it early.
@@ -101,16 +101,6 @@ func (c *Client) newRequest(file *url.URL, query string, header Header, hops str
 		target.Opaque = raw
 	}
 	return &OriginRequest{URL: target, Header: header, Timeout: c.Timeout}
-}
-
-// confine escapes what would let the query of a file select another stream.
-func confine(query, file string) string {
-	switch file[strings.LastIndexByte(file, '.')+1:] {
-	case "flv", "ts", "aac", "mp3": // it may be a live body
-		return urltext.WithoutSlashes(query)
-	default:
-		return urltext.WithoutURLs(query)
-	}
 }
 
 // encode writes the head for an endpoint (RFC 9112 sections 3 and 5), unless it has done so before.

@@ -30,6 +30,7 @@ func TestSteadyMediaAllocatesNothing(t *testing.T) {
 	b.mu.RUnlock()
 	from := source{way: p.way, socket: p.socket}
 	up := media(1)
+	up[1] = 96 // RTP
 	down := media(2)
 	request := check(t, ticket, useCandidate{})
 	var out datagram.Sender

@@ -39,6 +39,11 @@ func kindOf(b []byte) packetKind {
 	}
 }
 
+// isRTP tells SRTP from SRTCP, whose second byte is 192 to 223 (RFC 5761 section 4). Both leave their header in clear.
+func isRTP(kind packetKind, b []byte) bool {
+	return kind == kindMedia && (len(b) < 2 || b[1] < 192 || b[1] > 223)
+}
+
 const dtlsAlert = 21 // content type (RFC 9147 section 4.1)
 
 // source is the UDP address pair or TCP connection on which a client datagram arrived.
@@ -93,6 +98,11 @@ func (r *Relay) fromClient(from source, known *path, b []byte, out *datagram.Sen
 
 func (f *flow) mediaFromClient(p *path, kind packetKind, b []byte, out *datagram.Sender) {
 	defer panics.Recover(f.abort)
+	if !f.publish && isRTP(kind, b) {
+		f.relay.drops.count(dropDirection)
+		return
+	}
+
 	f.touch(p)
 	if kind == kindDTLS && b[0] == dtlsAlert {
 		f.setAlert(f.relay.clock.Load())

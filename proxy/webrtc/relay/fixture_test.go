@@ -315,10 +315,11 @@ func success(tb testing.TB, request []byte) []byte {
 	return answer.Raw
 }
 
-// media is something that looks like RTP.
+// media is something that looks like RTCP, which passes in both directions.
 func media(n int) []byte {
 	b := make([]byte, 100)
 	b[0] = 0x80
+	b[1] = 204
 	binary.BigEndian.PutUint32(b[4:], uint32(n))
 	return b
 }

@@ -39,6 +39,7 @@ type flow struct {
 	relay    *Relay
 	upstream upstream
 	local    bool                    // ICE terminates here: the relay answers checks
+	publish  bool                    // RTP goes only to the origin, or else only to the client
 	selected atomic.Pointer[path]    // carries media to the client; may be nil
 	restart  atomic.Pointer[Restart] // the last one; may be nil
 
@@ -278,7 +279,7 @@ func (f *flow) request() (proxy.Request, bool) {
 // addFlow starts a flow, or returns the session's existing one. It returns nil if it is refused.
 func (r *Relay) addFlow(t Ticket, up upstream) *flow {
 	_, local := up.(localUpstream)
-	f := &flow{relay: r, upstream: up, local: local, ticket: t, done: make(chan struct{})}
+	f := &flow{relay: r, upstream: up, local: local, publish: t.Publish, ticket: t, done: make(chan struct{})}
 	f.lastSeen.Store(r.clock.Load())
 	f.strayMediaAt = r.clock.Load()
 	r.mu.Lock()

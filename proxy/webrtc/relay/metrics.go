@@ -20,13 +20,14 @@ const (
 	dropEnded                      // session has ended
 	dropFull                       // flow limit reached
 	dropOrigin                     // invalid datagram from the origin, or no origin
+	dropDirection                  // RTP from a player, or for an encoder
 	dropKinds
 )
 
 // String returns the metric label.
 func (d dropReason) String() string {
 	return [dropKinds]string{
-		"", "other", "long", "malformed", "stranger", "unknown", "integrity", "replay", "ended", "full", "origin",
+		"", "other", "long", "malformed", "stranger", "unknown", "integrity", "replay", "ended", "full", "origin", "wrong_direction",
 	}[d]
 }
 

@@ -21,8 +21,8 @@ func TestCheckOpensAFlowAndMediaPassesUnchanged(t *testing.T) {
 	c := b.client(t)
 	ticket := b.ticket(true)
 	at := b.join(t, c, ticket)
-	for _, first := range []byte{20, 22, 63, 128, 144, 191} { // DTLS, SRTP and SRTCP
-		what := append([]byte{first}, random(1200)...)
+	for _, first := range []byte{20, 22, 63, 128, 144, 191} { // DTLS and SRTCP
+		what := append([]byte{first, 200}, random(1200)...)
 		c.send(what)
 		if got, from := receive(t, b.origin); !bytes.Equal(got, what) || from != at {
 			t.Errorf("the origin got %d bytes from %v; want what the client sent, from %v", len(got), from, at)

@@ -96,7 +96,7 @@ func TestClientOverTCP(t *testing.T) {
 		t.Errorf("the client got %x; want the answer", got)
 	}
 	for _, n := range []int{1, 100, 1200, maxDatagram} {
-		what := append([]byte{0x80}, random(n-1)...)
+		what := append([]byte{23}, random(n-1)...) // DTLS passes both ways
 		put(t, c, what)
 		if got, _ := receive(t, b.origin); !bytes.Equal(got, what) {
 			t.Errorf("the origin got %d bytes; want %d", len(got), n)

@@ -162,6 +162,10 @@ func (f *flow) fromOrigin(b []byte, _ datagram.Path, out *datagram.Sender) {
 	}
 
 	kind := kindOf(b)
+	if f.publish && isRTP(kind, b) {
+		f.relay.drops.count(dropDirection)
+		return
+	}
 	if kind == kindMedia && f.withholdsMedia() {
 		return
 	}

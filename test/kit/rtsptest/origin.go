@@ -19,6 +19,8 @@ type Origin struct {
 	Kill   func()
 	Misses atomic.Int32 // so many DESCRIBE get 404
 
+	SendsToEncoders atomic.Bool // it takes each for a player too
+
 	offset uint32
 
 	mu       sync.Mutex
@@ -74,7 +76,7 @@ func (o *Origin) answer(conn net.Conn, m rtspwire.Message) {
 	defer o.mu.Unlock()
 
 	o.requests = append(o.requests, strings.TrimSpace(m.Method+" "+m.Target+" "+m.Header.Get("Authorization")))
-	if m.Method == "PLAY" {
+	if m.Method == "PLAY" || (m.Method == "RECORD" && o.SendsToEncoders.Load()) {
 		o.players[conn] = true
 	}
 
