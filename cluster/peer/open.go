@@ -113,7 +113,7 @@ func (p *Peer) openPort(ctx context.Context, clusterID string) (err error) {
 	}
 	config := port.Config{
 		NodeID: p.id, NodeName: p.config.Name, ClusterName: p.config.ClusterName, ClusterID: clusterID,
-		Keys: p.ring, Certs: p.certs, Resolve: p.resolve, Log: p.log,
+		Keys: p.ring, Certs: p.certs, Admits: p.admitsPeer, Resolve: p.resolve, Log: p.log,
 	}
 	err = checkNotClone(ctx, p.config.Dir, config)
 	if err != nil {
@@ -143,6 +143,7 @@ func (p *Peer) openGossip(ctx context.Context, clusterID string) (err error) {
 		Label: p.config.ClusterName, Listen: p.config.GossipListen, Encryption: encryptionOf(p.ring),
 		Advertise: cmp.Or(p.config.GossipAdvertise, p.config.Advertise),
 		Seeds:     p.config.RetryJoin, PeersFile: p.config.Dir.Path(peersFile), OnMessage: p.founder.participant.Deliver,
+		Hosts: p.namedHosts, IsThisHost: p.config.IsThisHost, OnHangUp: p.introduce,
 		OnClosedPort: p.config.OnClosedPort, OnOlderCluster: p.onOlderCluster, Log: p.log,
 	})
 	if err != nil {

@@ -46,6 +46,9 @@ type Config struct {
 	// OnClosedPort reports a seed that refuses connections; see gossip.Config.
 	OnClosedPort func(ctx context.Context, addr netip.AddrPort)
 
+	// IsThisHost admits a caller without a key; see gossip.Config.
+	IsThisHost func(netip.Addr) bool
+
 	Key          string                // base64; empty: none
 	Certificates port.CertificateFiles // empty: none
 

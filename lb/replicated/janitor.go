@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// forgetAfterTTLs is how many times Config.TTL an origin is down before the leader forgets it.
-	forgetAfterTTLs = 20
+	// ForgetAfterTTLs is how many times Config.TTL an origin is down before the leader forgets it.
+	ForgetAfterTTLs = 20
 	// maxDown bounds the origins that wait for that. They do not count against lb.Limits.
 	maxDown       = 1000
 	forgetPerPass = 100
@@ -40,7 +40,7 @@ func (j *janitor) sweep(ctx context.Context) error {
 			break
 		}
 
-		overdue := time.Since(seen(o)) > forgetAfterTTLs*j.ttl
+		overdue := time.Since(seen(o)) > ForgetAfterTTLs*j.ttl
 		tooMany := len(down)-i > maxDown
 		if !overdue && !tooMany && !isReplaced(state, o) {
 			continue

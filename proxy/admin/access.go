@@ -16,7 +16,6 @@ import (
 	"srsx/lb"
 	"srsx/proxy/admin/jsonapi"
 	"srsx/proxy/inet"
-	"srsx/proxy/inet/hostnet"
 	"srsx/proxy/inet/urltext"
 	"srsx/proxy/origin/kind"
 	"srsx/proxy/transport/listen"
@@ -30,13 +29,23 @@ type Access struct {
 	Hosts         []string      // allowed Host names, besides localhost and IP addresses
 	From          inet.Networks // allowed callers, besides this host; empty: all
 	Trusted       inet.Networks // proxies that may name a caller
+	APITrusted    inet.Networks // the same at SRS's API
 	Origins       OriginAuth
 	// SRSNeedsLogin gives callers on this host no rights of their own at SRS's API.
 	SRSNeedsLogin bool
-	// LocalRegistration limits a registration without a token to callers on this host.
-	LocalRegistration bool
 	// ClosedRegistration refuses every registration without a token.
 	ClosedRegistration bool
+
+	isPublic bool // callers on this host have no rights; see atSRSAPI
+}
+
+// atSRSAPI returns the rules for SRS's API. Its port is public, so a caller on this host may be a web server that
+// passes on the request of a stranger.
+func (a Access) atSRSAPI() Access {
+	a.Trusted = a.APITrusted
+	a.isPublic = a.SRSNeedsLogin
+
+	return a
 }
 
 // Token is a secret that grants a role.
@@ -88,6 +97,8 @@ func (a Access) authenticate(r *http.Request) (by string, err error) {
 	secret := bearer(r)
 	if secret == "" {
 		switch {
+		case a.isPublic:
+			return "", jsonapi.Refuse(http.StatusUnauthorized, "a login or a token is needed: the peer's -origin-api-auth or -token")
 		case !fromThisHost(r):
 			return "", jsonapi.Refuse(http.StatusUnauthorized, "a token is needed from another host (Authorization: Bearer)")
 		case !a.knownHost(r.Host):
@@ -145,19 +156,20 @@ func (a Access) registration(r *http.Request) (by string, hasToken bool, err err
 		}
 		return "", false, jsonapi.Refuse(http.StatusUnauthorized, "registration needs the token in its path: /api/v1/srs/register/TOKEN, or in Authorization: Bearer")
 	}
-	if a.LocalRegistration && !comesFrom(r, hostnet.Has) {
-		return "", false, jsonapi.Refuse(http.StatusUnauthorized, "with -dev, an origin on another host needs -register-token or -origin-allow")
-	}
-	return "anybody", false, nil
+	return "its address", false, nil
 }
 
-// RegistrationIsOpen reports whether registration needs no token.
+// RegistrationIsOpen reports whether an address can be enough to register; package registration says which.
 func (a Access) RegistrationIsOpen() bool {
 	return !a.ClosedRegistration && a.RegisterToken == "" && !slices.ContainsFunc(a.Tokens, func(t Token) bool { return t.Role == Register })
 }
 
 func (a Access) allowsAddr(r *http.Request) bool {
-	return len(a.From) == 0 || a.From.Contains(a.addrOf(r)) || fromThisHost(r)
+	if len(a.From) == 0 || a.From.Contains(a.addrOf(r)) {
+		return true
+	}
+
+	return !a.isPublic && fromThisHost(r)
 }
 
 func bearer(r *http.Request) string {
@@ -251,9 +263,6 @@ func (a Access) authenticateBasic(r *http.Request) (by string, err error) {
 	if _, isToken := a.find(password, a.addrOf(r)); isToken {
 		r = r.Clone(r.Context())
 		r.Header.Set("Authorization", "Bearer "+password)
-	}
-	if a.SRSNeedsLogin && bearer(r) == "" {
-		return "", jsonapi.Refuse(http.StatusUnauthorized, "a login or a token is needed")
 	}
 	return a.authenticate(r)
 }

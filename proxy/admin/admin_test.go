@@ -47,6 +47,7 @@ func startWith(t *testing.T, probe liveness.Prober, change func(*admin.Config)) 
 	if err != nil {
 		t.Fatal(err)
 	}
+	senders := inet.Networks{netip.MustParsePrefix("10.0.0.0/8"), netip.MustParsePrefix("203.0.113.0/24")}
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(admin.NewCollector(b))
 	config := admin.Config{
@@ -56,7 +57,7 @@ func startWith(t *testing.T, probe liveness.Prober, change func(*admin.Config)) 
 		Members: func() []admin.Member {
 			return []admin.Member{{Name: "p", State: "alive", Role: "leader", Leader: true}}
 		},
-		Origins: registration.Rules{Allow: allow, Own: []netip.AddrPort{netip.MustParseAddrPort("0.0.0.0:11935")}},
+		Origins: registration.Rules{Allow: allow, Senders: senders, Own: []netip.AddrPort{netip.MustParseAddrPort("0.0.0.0:11935")}},
 	}
 	if change != nil {
 		change(&config)

@@ -49,6 +49,16 @@ func (g *guard) checkAddr(r *http.Request) error {
 	return err
 }
 
+// admitsAddr is checkAddr for a handler. If it returns false, it has sent the refusal.
+func (g *guard) admitsAddr(w http.ResponseWriter, r *http.Request) bool {
+	err := g.checkAddr(r)
+	if err != nil {
+		jsonapi.Reply(w, nil, err)
+	}
+
+	return err == nil
+}
+
 // handler enforces the access rules and audits each write.
 func (g *guard) handler(handle http.HandlerFunc) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

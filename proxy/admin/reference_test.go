@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 	"net/http/httptest"
+	"net/netip"
 	"os"
 	"regexp"
 	"strings"
@@ -15,6 +16,7 @@ import (
 	"srsx/lb/locate"
 	"srsx/proxy/admin"
 	"srsx/proxy/admin/doctor"
+	"srsx/proxy/inet"
 )
 
 // rows returns the documented access level of each route.
@@ -39,6 +41,7 @@ func TestReferenceMatchesAccessRules(t *testing.T) {
 		c.Access = admin.Access{Tokens: []admin.Token{{Name: "r", Role: admin.Read, Secret: "r"}, {Name: "k", Role: admin.Keys, Secret: "k"}}}
 		c.Diagnose = func(context.Context) []doctor.Finding { return nil }
 		c.Configuration = emptyConfiguration{}
+		c.Origins.Senders = inet.Networks{netip.MustParsePrefix("192.0.2.1/32")} // the caller of httptest
 		c.Pulls = func() []admin.Pull { return nil }
 		c.Locator = locate.New(locate.Config{
 			Group: group.New("p", "p"), Regions: func() *locate.Regions { return new(locate.Regions) }, IsGuarded: func(lb.Stream) bool { return false },

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"srsx/proxy/admin/doctor"
 	"srsx/proxy/admin/jsonapi"
 	"srsx/proxy/admin/peers"
 	"srsx/proxy/inet/hostnet"
@@ -38,6 +39,7 @@ type registerAPI struct {
 	guard     *guard
 	peers     *peers.Group
 	log       *slog.Logger
+	node      string
 	url       string                       // at which origins reach this API
 	rates     *ratelimit.Buckets           // each registration may cost a probe
 	warned    lru.Cache[string, time.Time] // when a warning about heartbeats was last logged
@@ -49,6 +51,7 @@ func newRegisterAPI(config Config, guard *guard, group *peers.Group) *registerAP
 	return &registerAPI{
 		registrar: registrar,
 		refusals:  registration.NewRefusals(config.Node),
+		node:      config.Node,
 		guard:     guard, peers: group, log: config.Log, url: config.URL, rates: newRates(), warned: lru.New[string, time.Time](maxWarnings),
 	}
 }
@@ -97,7 +100,7 @@ func (a *registerAPI) register(r *http.Request, beat *registration.Heartbeat) er
 }
 
 func (g *guard) registrantOf(r *http.Request, hasToken bool) registration.Caller {
-	return registration.Caller{Addr: g.callerOf(r).Addr(), Local: comesFrom(r, hostnet.Has), HasToken: hasToken}
+	return registration.Caller{Addr: g.rules.Load().Trusted.CallerOf(r).Addr(), Local: comesFrom(r, hostnet.Has), HasToken: hasToken}
 }
 
 // logWarnings logs each warning once an hour, because heartbeats repeat.
@@ -130,6 +133,18 @@ func (a *registerAPI) reportBlocked(r *http.Request, err error) {
 	var beat registration.Heartbeat
 	_ = jsonapi.Decode(r, &beat) // only to name the origin
 	a.reportRefusal(r, beat, registration.WithRemedy(err, "add "+a.guard.callerOf(r).Addr().String()+" to -system-allow"))
+}
+
+// unnamedFindings warns before an origin is locked out: the state forgets one that is down for some minutes.
+func (a *registerAPI) unnamedFindings() []doctor.Finding {
+	hosts, remedy := a.registrar.Unnamed()
+	if len(hosts) == 0 {
+		return nil
+	}
+
+	what := "at " + a.node + ", no setting names " + hosts[0].String() + ", so its origin is refused once it has been down for some minutes"
+
+	return []doctor.Finding{doctor.Warning("registration", what, remedy).WithCode(doctor.Setup)}
 }
 
 func (a *registerAPI) listRefused(r *http.Request) (object, error) {

@@ -130,10 +130,10 @@ func TestRefusedRegistrationsAreLoggedAtALimitedRate(t *testing.T) {
 	var log bytes.Buffer
 	a := start(t, func(c *admin.Config) { c.Log = slog.New(slog.NewTextHandler(&log, nil)) })
 	for range 200 {
-		a.register(`{}`, "10.0.0.5:1")
+		a.register(`{}`, "10.0.0.5")
 	}
 	lines := strings.Count(log.String(), "registration refused")
-	if lines == 0 || lines > 30 || !strings.Contains(log.String(), "10.0.0.5:1") || !strings.Contains(log.String(), "field ip is missing") {
+	if lines == 0 || lines > 30 || !strings.Contains(log.String(), "10.0.0.5:5000") || !strings.Contains(log.String(), "field ip is missing") {
 		t.Errorf("%d lines, log = %.500s; want a few, with client and reason", lines, log.String())
 	}
 }
@@ -167,8 +167,8 @@ func TestOriginAddressRules(t *testing.T) {
 		{"the caller's own, mapped", "w", "::ffff:203.0.113.9", "1935", ""},
 		{"elsewhere", "x", "8.8.8.8", "1935", "origin-allow"},
 		{"elsewhere by its endpoint", "x", "10.0.0.5", "8.8.8.8:1935", "origin-allow"},
-		{"link-local", "x", "169.254.169.254", "1935", "not a valid origin address"},
-		{"link-local, mapped", "x", "::ffff:169.254.169.254", "1935", "not a valid origin address"},
+		{"link-local", "x", "169.254.7.7", "1935", "not a valid origin address"},
+		{"link-local, mapped", "x", "::ffff:169.254.7.7", "1935", "not a valid origin address"},
 		{"link-local IPv6", "x", "fe80::1", "1935", "not a valid origin address"},
 		{"a zone", "x", "fe80::1%eth0", "1935", "not a valid origin address"},
 		{"multicast", "x", "224.0.0.1", "1935", "not a valid origin address"},

@@ -32,6 +32,7 @@ type Server struct {
 	limits atomic.Pointer[lb.Limits]
 
 	guard    *guard
+	srsGuard *guard // at the public port of SRS's API
 	peers    *peers.Group
 	names    *originNames
 	views    *views
@@ -48,6 +49,7 @@ func NewServer(config Config) *Server {
 	s := &Server{config: c}
 	s.SetLimits(c.Limits)
 	s.guard = newGuard(c.Access, c.Balancer.Origins, c.Log)
+	s.srsGuard = newGuard(c.Access.atSRSAPI(), c.Balancer.Origins, c.Log)
 	s.peers = peers.New(c.Group, peers.Own{
 		Table: c.Sessions, Keys: streamkey.In(c.Store), Problems: s.ownProblems, Edges: c.Edges,
 		Health: func(q quality.Question) quality.Answer { return s.monitor.Answer(q) },
@@ -66,8 +68,8 @@ func NewServer(config Config) *Server {
 	s.monitor = newMonitor(c, s.peers, &s.events.timeline)
 	s.srs = srsapi.New(srsapi.Config{
 		Origins: c.Balancer.Origins, Sessions: c.Sessions, Role: c.Role, Version: c.Version, Features: s.features, Uplink: c.Uplink,
-		CheckAddr: s.checkAddr, Guard: s.guard.srsHandler, Redact: c.Redact, StreamBeforeToken: s.finder.StreamBeforeToken,
-		Credentials: func(o lb.Origin, r *http.Request) string { return s.guard.rules.Load().credentialsFor(o, r) },
+		CheckAddr: s.srsGuard.admitsAddr, Guard: s.srsGuard.srsHandler, Redact: c.Redact, StreamBeforeToken: s.finder.StreamBeforeToken,
+		Credentials: func(o lb.Origin, r *http.Request) string { return s.srsGuard.rules.Load().credentialsFor(o, r) },
 	})
 	s.mount(s.operations())
 	return s
@@ -80,6 +82,7 @@ func (s *Server) ownProblems() peers.Problems {
 	findings := discoveryFindings(s.finder.Statuses(), s.names)
 	findings = append(findings, s.config.OwnFindings()...)
 	findings = append(findings, s.refusalFindings()...)
+	findings = append(findings, s.register.unnamedFindings()...)
 	findings = append(findings, settingFindings(s.config.Adviser.Lacks(), s.names)...)
 	return peers.Problems{Refused: s.register.refusals.Recent(), Findings: findings, ForOthers: s.findingsForOthers()}
 }
@@ -192,7 +195,10 @@ func (s *Server) Peers() *peers.Group { return s.peers }
 func (s *Server) Monitor() *quality.Monitor { return s.monitor }
 
 // SetAccess replaces the access rules.
-func (s *Server) SetAccess(a Access) { s.guard.rules.Store(&a) }
+func (s *Server) SetAccess(a Access) {
+	s.guard.rules.Store(&a)
+	s.srsGuard.rules.Store(new(a.atSRSAPI()))
+}
 
 // SetLimits replaces Config.Limits.
 func (s *Server) SetLimits(l lb.Limits) { s.limits.Store(&l) }

@@ -19,12 +19,19 @@ func PeerOf(r *http.Request) netip.AddrPort {
 
 // ClientOf returns the address that hooks, limits, logs and the origin see for an HTTP
 // request. n are the trusted proxies. The port is 0 if a header named the client. If that name is
-// unreadable, the address is 0.0.0.0.
+// unreadable, the address is 0.0.0.0. So it is behind a web server on this host that is not trusted, because
+// a rule for this host must not admit that server's clients.
 func (n Networks) ClientOf(r *http.Request) netip.AddrPort {
 	peer := PeerOf(r)
 	if hops := n.trustedHops(r.Header, peer.Addr()); len(hops) > 0 {
 		return netip.AddrPortFrom(hops[0], 0)
 	}
+
+	isUntrustedLocally := peer.Addr().IsLoopback() && !n.Contains(peer.Addr())
+	if isUntrustedLocally && IsForwarded(r) {
+		return netip.AddrPortFrom(netip.IPv4Unspecified(), 0)
+	}
+
 	return peer
 }
 
@@ -126,6 +133,7 @@ func (n Networks) SetForwarded(h Header, r *http.Request) {
 		h.Del("X-Forwarded-Proto")
 	}
 	hops := append(n.trustedHops(r.Header, peer), peer)
+	hops[0] = n.ClientOf(r).Addr()
 	list := joinHops(hops, netip.Addr.String)
 	client, _, _ := strings.Cut(list, ",")
 	h.Set("X-Real-Ip", client)

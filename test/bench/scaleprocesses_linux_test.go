@@ -37,6 +37,7 @@ func inRegions(b *testing.B, t *scaleTable) {
 	const regions, roundTrip = 10, 100 * time.Millisecond
 	lan := netns.New(b)
 	f := &largeFleet{}
+	f.cluster.Env = []string{peertest.ClusterKey} // some regions have no seed
 	for range regions {
 		host := lan.Host(b)
 		host.Delay(b, roundTrip/4)

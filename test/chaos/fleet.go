@@ -66,7 +66,7 @@ func startFleet(tb testing.TB, binary string, needs Setup) *Fleet {
 	tb.Helper()
 	lan := netns.New(tb)
 	f := &Fleet{binary: binary, lan: lan, clientHost: lan.Host(tb), away: make(map[int]bool), hit: make(map[int]bool)}
-	f.cluster = peertest.Cluster{Seeds: seeds, Flags: []string{"-place-timeout", "2s"}}
+	f.cluster = peertest.Cluster{Seeds: seeds, Flags: []string{"-place-timeout", "2s"}, Env: []string{peertest.ClusterKey}}
 	mediaEntries := " - {id: media1, labels: [media]}\n - {id: media2, labels: [media]}\n"
 	var replicaIDs []string
 	if needs.Replicas {
@@ -80,7 +80,7 @@ func startFleet(tb testing.TB, binary string, needs Setup) *Fleet {
 	if needs.Soak {
 		f.cluster.Config += f.startSRT(tb) + f.startRTC(tb) + edgeTokenConfig
 		// A busy machine must cause no elections: each new leader adds megabytes of pooled Raft buffers.
-		f.cluster.Env = []string{"PROXY_RAFT_MULTIPLIER=5"}
+		f.cluster.Env = append(f.cluster.Env, "PROXY_RAFT_MULTIPLIER=5")
 	}
 	for i := range fleetSize {
 		f.hosts = append(f.hosts, lan.Host(tb))

@@ -133,6 +133,7 @@ func CloneVoter() Nemesis {
 		runClone := func() {
 			clone := peertest.Start(tb, peertest.Options{
 				Binary: f.binary, Node: f.peer(i).Node, Host: host, DataDir: dir, Flags: []string{"-retry-join", seeds}, NotReady: true,
+				Env: []string{peertest.ClusterKey},
 			})
 			if clone.Code(tb, waitTimeout) == 0 || !strings.Contains(clone.Output(), "is a copy") {
 				f.violated("the clone was not told: %s", clone.Output())

@@ -37,6 +37,7 @@ func TestFivePeersThatExpectThreeFoundOneCluster(t *testing.T) {
 		t.Errorf("-join with unreachable seeds = %d %s; want 1, and their addresses", code, lost.Output())
 	}
 	h.hosts = append(h.hosts, host)
+	h.nameSeeds(t)
 	h.peers = append(h.peers, h.Start(t, peertest.Options{Node: "peer6", Host: host, DataDir: lost.DataDir}))
 	h.awaitMembers(t, 6)
 	requireOne("after an isolated peer joined")

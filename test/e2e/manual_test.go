@@ -133,10 +133,19 @@ func (s *site) addHost(t *testing.T) {
 	host := s.lan.Host(t)
 	s.hosts = append(s.hosts, host)
 	s.lan.Name(t, s.name(len(s.hosts)-1), host.IP())
-	s.desks = append(s.desks, peertest.NewTerminal(t, host))
+	s.desks = append(s.desks, peertest.NewTerminal(t, host, peertest.AllowOrigins))
 }
 
 func (s *site) name(i int) string { return fmt.Sprintf("peer%d", i+1) }
+
+// copyKey gives all hosts the file cluster.key of the first.
+func (s *site) copyKey(t *testing.T) {
+	t.Helper()
+
+	for _, d := range s.desks[1:] {
+		s.desks[0].Shell(t, "cp cluster.key "+d.Dir)
+	}
+}
 
 // begin starts a peer on host i with a command line.
 func (s *site) begin(t *testing.T, i int, line string) *peertest.Peer {
@@ -247,15 +256,9 @@ func TestClusterByTheCommandsOfTheDocs(t *testing.T) {
 	s := newSite(t, 3)
 	found := commandsUnder(t, operations, "## Form a cluster")
 	s.desks[0].Shell(t, found.next())
-	key, err := os.ReadFile(filepath.Join(s.desks[0].Dir, "cluster.key"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	s.copyKey(t)
 	agent := found.next()
-	for i, d := range s.desks {
-		if err := os.WriteFile(filepath.Join(d.Dir, "cluster.key"), key, 0o600); err != nil {
-			t.Fatal(err)
-		}
+	for i := range s.desks {
 		s.begin(t, i, agent)
 	}
 	s.ready(t)
@@ -315,7 +318,10 @@ func (s *site) awaitWeight(t *testing.T, weight int) {
 func TestRecoveryByTheCommandsOfTheDocs(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 3)
-	for i, line := range commandsUnder(t, clusterPage, "## One peer first").rest() {
+	first := commandsUnder(t, clusterPage, "## One peer first")
+	s.desks[0].Shell(t, first.next())
+	s.copyKey(t)
+	for i, line := range first.rest() {
 		s.begin(t, i, line)
 		s.ready(t)
 	}
@@ -331,6 +337,7 @@ func TestRecoveryByTheCommandsOfTheDocs(t *testing.T) {
 	s.desks[0].Shell(t, replace.next())
 	s.drop(2)
 	s.addHost(t)
+	s.copyKey(t)
 	s.hosts[2], s.desks[2] = s.hosts[3], s.desks[3]
 	s.peers = append(s.peers, s.desks[2].Unready(t, "peer4", replace.next()))
 	s.ready(t)
@@ -345,7 +352,7 @@ func TestRecoveryByTheCommandsOfTheDocs(t *testing.T) {
 	s.peers[2].Kill()
 	s.end(t, 0)
 	s.peers = s.peers[:1]
-	s.desks[0].Shell(t, alone.next())
+	s.desks[0].Shell(t, "cd "+s.peers[0].DataDir+"\n"+alone.next())
 	agent := alone.next()
 	s.begin(t, 0, agent)
 	s.ready(t)
@@ -355,7 +362,7 @@ func TestRecoveryByTheCommandsOfTheDocs(t *testing.T) {
 	}
 	s.desks[0].Shell(t, alone.next())
 	for i := 1; i < 3; i++ {
-		if err := os.RemoveAll(filepath.Join(s.desks[i].Dir, "srsx-data")); err != nil {
+		if err := os.RemoveAll(s.desks[i].DataDir(s.name(i))); err != nil {
 			t.Fatal(err)
 		}
 		s.begin(t, i, agent)

@@ -33,7 +33,7 @@ func TestRentedHostsNeedNoAddressConfigured(t *testing.T) {
 	hosts[0].Configure(t, "addr add 203.0.113.101/24 dev $DEV")
 	f := &fleet{}
 	for i, flags := range [][]string{
-		{"-bootstrap-expect", "1", "-rtmp", "203.0.113.101:11935"},
+		{"-bootstrap-expect", "1", "-rtmp", "203.0.113.101:11935", "-retry-join", hosts[1].IP() + "," + hosts[2].IP()},
 		{"-retry-join", hosts[0].IP(), "-role", "edge"},
 		{"-retry-join", hosts[0].IP(), "-role", "edge"},
 	} {

@@ -75,7 +75,7 @@ func TestRestartKeepsFurtherAndSharedPorts(t *testing.T) {
 	t.Parallel()
 
 	first, shared := "127.0.0.1:"+peertest.FreePort(t), "127.0.0.1:"+peertest.FreePort(t)
-	p := install(t, peertest.Options{Flags: []string{"-http", first + "," + shared, "-api", shared}})
+	p := install(t, peertest.Options{Flags: []string{"-http", first + "," + shared, "-api", shared, "-api-needs-login=false"}})
 
 	for range 2 {
 		requireGone(t, p.restart(t))

@@ -54,6 +54,13 @@ type Config struct {
 	// name stands for all its current addresses.
 	Seeds []string
 
+	// Without a key, only members, seeds and the hosts of these two may take part. Both are optional.
+	Hosts      func() []string       // in the form of seeds
+	IsThisHost func(netip.Addr) bool // default: loopback
+
+	// OnHangUp is called when another host hangs up on a member without a key. Joins wait for it.
+	OnHangUp func(ctx context.Context, addr netip.AddrPort)
+
 	// PeersFile, if set, stores the members for the next start.
 	PeersFile string
 
@@ -85,6 +92,7 @@ type Gossip struct {
 	log    *slog.Logger
 	addr   netip.AddrPort
 	roster *roster
+	hosts  *hostList
 	list   atomic.Pointer[instance]
 
 	calls async.Calls // into memberlist; Close waits for abandoned ones
@@ -121,6 +129,7 @@ func Open(ctx context.Context, cfg Config) (*Gossip, error) {
 		id:        cfg.Meta.ID,
 		log:       cfg.Log,
 		roster:    newRoster(Member{Meta: cfg.Meta, State: Alive, Since: time.Now()}, cfg.Log),
+		hosts:     newHostList(),
 		rejoinNow: make(chan struct{}, 1),
 		tried:     make(chan struct{}),
 	}

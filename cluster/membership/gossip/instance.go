@@ -53,7 +53,7 @@ func (g *Gossip) start(address string, advertise netip.Addr, e Encryption) (_ ne
 		g.cfg.tune(mc)
 	}
 	if mc.Transport == nil {
-		mc.Transport, err = listen(address, g.cfg.Label, advertise)
+		mc.Transport, err = listen(address, g.cfg.Label, advertise, g.hostCheckFor(e))
 		if err != nil {
 			return netip.AddrPort{}, err
 		}

@@ -22,8 +22,8 @@ const (
 	maxParallelJoins = 16
 )
 
-// errNoAnswer means that a seed closed the connection, as memberlist does on a wrong label.
-var errNoAnswer = errors.New("hung up; does it use another -cluster-name or -encrypt?")
+// errNoAnswer means that a seed closed the connection, as it does for a wrong label or an unknown host.
+var errNoAnswer = errors.New("hung up; does it use another -cluster-name or -encrypt? Without -encrypt, it must name this host: see srsx status there")
 
 // errClosedPort is what a newcomer gets from a peer that was started without a cluster.
 var errClosedPort = errors.New("if srsx runs there, it lacks -bootstrap-expect")
@@ -35,6 +35,8 @@ type refusedError struct{ error }
 // last failure of each seed. Until Join returns, [Gossip.Why] has that line.
 func (g *Gossip) Join(ctx context.Context, seeds ...string) error {
 	defer g.seedError.Store(nil)
+	g.hosts.invite(seeds)
+
 	err := jobs.Retry(ctx, jobs.Backoff{Min: joinPause}, func() (bool, error) {
 		addrs, lookupErr := resolve(ctx, g.cfg.lookup, seeds, g.Addr().Port())
 		reached, joinErr := g.joinAll(ctx, addrs)
@@ -115,9 +117,7 @@ func (g *Gossip) joinAll(ctx context.Context, addrs []netip.AddrPort) (reached i
 	for i, addr := range addrs {
 		exchanges.Go(func() error {
 			errs[i] = g.calls.Do(ctx, func() error { return g.exchange(addr) })
-			if errors.Is(errs[i], errClosedPort) && g.cfg.OnClosedPort != nil {
-				g.cfg.OnClosedPort(ctx, addr)
-			}
+			g.reportFailure(ctx, addr, errs[i])
 			return nil
 		})
 	}
@@ -133,6 +133,23 @@ func (g *Gossip) joinAll(ctx context.Context, addrs []netip.AddrPort) (reached i
 		}
 	}
 	return reached, errors.Join(errs...)
+}
+
+// reportFailure makes the callback that fits the result of an exchange, if any does.
+func (g *Gossip) reportFailure(ctx context.Context, addr netip.AddrPort, err error) {
+	if errors.Is(err, errClosedPort) && g.cfg.OnClosedPort != nil {
+		g.cfg.OnClosedPort(ctx, addr)
+	}
+
+	refused, _ := errors.AsType[refusedError](err)
+	if !errors.Is(refused.error, errNoAnswer) || g.cfg.OnHangUp == nil {
+		return
+	}
+
+	isPlainMember := g.roster.own().Cluster != "" && g.hostCheckFor(g.list.Load().encryption) != nil
+	if isPlainMember && !g.isThisHost(addr.Addr()) {
+		g.cfg.OnHangUp(ctx, addr)
+	}
 }
 
 // exchange joins one address. memberlist flattens errors, so the cause is parsed from text.
@@ -154,7 +171,7 @@ func (g *Gossip) exchange(addr netip.AddrPort) error {
 		return fmt.Errorf("%s (%w)", text, errClosedPort)
 	case strings.HasPrefix(text, "dial "):
 		return errors.New(text)
-	case strings.HasSuffix(text, "EOF"), strings.HasSuffix(text, "connection reset by peer"):
+	case strings.HasSuffix(text, "EOF"), strings.HasSuffix(text, "connection reset by peer"), strings.HasSuffix(text, "broken pipe"):
 		return refusedError{errNoAnswer}
 	default:
 		return refusedError{errors.New(explainRefusal(text))}

@@ -56,7 +56,7 @@ func must(tb testing.TB, err error) {
 func startTapped(tb testing.TB, number int, e Encryption) *tappedPeer {
 	tb.Helper()
 
-	port, err := listen("127.0.0.1:0", "srsx", netip.MustParseAddr("127.0.0.1"))
+	port, err := listen("127.0.0.1:0", "srsx", netip.MustParseAddr("127.0.0.1"), nil)
 	must(tb, err)
 
 	p := &tappedPeer{transport: port}

@@ -33,6 +33,10 @@ const (
 	refusalTTL         = time.Minute      // after this time Why no longer reports a refusal
 	refusalLogInterval = refusalTTL       // between two lines about one refused peer
 	namesakeTTL        = 12 * time.Second // longer than a round of joins with a silent seed
+	// An operator who has seen a join fail needs some minutes to ask the other end.
+	refusedHostTTL = 5 * time.Minute
+	inviteTTL      = refusedHostTTL
+	labelTimeout   = 2 * time.Second // for the first bytes from an unknown host
 )
 
 // How long absent peers stay listed, and when the list is saved.

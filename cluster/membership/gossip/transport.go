@@ -1,9 +1,11 @@
 package gossip
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/netip"
 	"sync"
@@ -23,6 +25,8 @@ const (
 	// Limits on concurrent inbound streams. A peer needs one for a few milliseconds.
 	maxStreams        = 512
 	maxStreamsPerHost = 64
+	// maxUnknown streams from unknown hosts are judged at once. They take no room from members.
+	maxUnknown = 128
 
 	receiveBuffer = 2 << 20 // bytes; the kernel may grant less
 )
@@ -33,7 +37,9 @@ type transport struct {
 	packets   *net.UDPConn
 	streams   *net.TCPListener
 	advertise netip.AddrPort
-	prefix    string // of every packet of this cluster
+	prefix    string        // of every packet of this cluster
+	hosts     hostCheck     // nil: a key protects all messages
+	unknown   chan struct{} // has an entry for each stream that is being judged
 
 	packetCh chan *memberlist.Packet
 	streamCh chan net.Conn
@@ -50,7 +56,7 @@ type transport struct {
 var _ memberlist.NodeAwareTransport = (*transport)(nil)
 
 // listen opens the gossip port for the cluster named label.
-func listen(address, label string, advertise netip.Addr) (*transport, error) {
+func listen(address, label string, advertise netip.Addr, hosts hostCheck) (*transport, error) {
 	streams, packets, err := listenBoth(address)
 	if err != nil {
 		return nil, err
@@ -65,6 +71,8 @@ func listen(address, label string, advertise netip.Addr) (*transport, error) {
 		streams:   streams,
 		advertise: netip.AddrPortFrom(advertise, port),
 		prefix:    string(prefix),
+		hosts:     hosts,
+		unknown:   make(chan struct{}, maxUnknown),
 		packetCh:  make(chan *memberlist.Packet),
 		streamCh:  make(chan net.Conn),
 		ctx:       ctx,
@@ -153,6 +161,11 @@ func (t *transport) readPackets() {
 		if err != nil || n > maxPacket || n <= len(t.prefix) || string(buf[:len(t.prefix)]) != t.prefix {
 			continue
 		}
+
+		if !t.takesPacketsOf(from.Addr().Unmap()) {
+			continue
+		}
+
 		packet := &memberlist.Packet{
 			Buf:       safePacket(buf[:len(t.prefix)], buf[len(t.prefix):n]),
 			From:      net.UDPAddrFromAddrPort(netip.AddrPortFrom(from.Addr().Unmap(), from.Port())),
@@ -166,6 +179,11 @@ func (t *transport) readPackets() {
 	}
 }
 
+// takesPacketsOf notes no refusal, because the sender of a packet is easy to forge.
+func (t *transport) takesPacketsOf(host netip.Addr) bool {
+	return t.hosts == nil || t.hosts.isKnownHost(host) || t.hosts.isSeed(host)
+}
+
 func (t *transport) acceptStreams() {
 	for t.ctx.Err() == nil {
 		conn, err := t.streams.AcceptTCP()
@@ -174,14 +192,51 @@ func (t *transport) acceptStreams() {
 			continue
 		}
 		host := conn.RemoteAddr().(*net.TCPAddr).AddrPort().Addr().Unmap() //nolint:errcheck // the peer of a TCP connection
-		if !t.acquire(host) {
-			_ = conn.Close()
+		if t.hosts == nil || t.hosts.isKnownHost(host) {
+			t.deliver(conn, host, nil)
 			continue
 		}
+
 		select {
-		case t.streamCh <- t.newStream(conn, len(t.prefix), func() { t.release(host) }):
-		case <-t.ctx.Done():
+		case t.unknown <- struct{}{}:
+			go t.judge(conn, host) // Shutdown must not wait for DNS
+		default:
+			_ = conn.Close()
 		}
+	}
+}
+
+// judge delivers the stream of an unknown host, or closes it without a word. It first reads the cluster's name, so
+// that a port scan is not reported as a refused peer.
+func (t *transport) judge(conn *net.TCPConn, host netip.Addr) {
+	defer func() { <-t.unknown }()
+
+	label := make([]byte, len(t.prefix))
+	_ = conn.SetReadDeadline(time.Now().Add(labelTimeout)) // memberlist sets its own
+	_, err := io.ReadFull(conn, label)
+
+	isPeer := err == nil && string(label) == t.prefix
+	if !isPeer || !t.hosts.AdmitsPeer(t.ctx, host, "") {
+		_ = conn.Close()
+		return
+	}
+
+	t.deliver(conn, host, label)
+}
+
+// deliver passes a stream to memberlist, unless a limit is reached. ahead are the bytes that were read from it.
+func (t *transport) deliver(conn *net.TCPConn, host netip.Addr, ahead []byte) {
+	if !t.acquire(host) {
+		_ = conn.Close()
+		return
+	}
+
+	inbound := t.newStream(conn, len(t.prefix), func() { t.release(host) })
+	inbound.source = io.MultiReader(bytes.NewReader(ahead), conn)
+
+	select {
+	case t.streamCh <- inbound:
+	case <-t.ctx.Done():
 	}
 }
 
@@ -209,6 +264,7 @@ func (t *transport) release(host netip.Addr) {
 // stream is a connection that reads at most maxStream bytes and closes with the transport.
 type stream struct {
 	net.Conn
+	source  io.Reader // Conn, after any bytes that were read ahead
 	head    streamHead
 	left    int         // bytes; one reader at a time
 	stop    func() bool // detaches it from the transport; true only once
@@ -217,7 +273,7 @@ type stream struct {
 
 func (t *transport) newStream(conn net.Conn, labelSize int, release func()) *stream {
 	stop := context.AfterFunc(t.ctx, func() { _ = conn.Close() })
-	return &stream{Conn: conn, head: streamHead{labelSize: labelSize}, left: maxStream, stop: stop, release: release}
+	return &stream{Conn: conn, source: conn, head: streamHead{labelSize: labelSize}, left: maxStream, stop: stop, release: release}
 }
 
 var errStreamTooLong = errors.New("gossip stream is too long")
@@ -226,7 +282,7 @@ func (c *stream) Read(b []byte) (int, error) {
 	if c.left <= 0 {
 		return 0, errStreamTooLong
 	}
-	n, err := c.Conn.Read(b[:min(len(b), c.left)])
+	n, err := c.source.Read(b[:min(len(b), c.left)])
 	c.left -= n
 
 	if refusal := c.head.check(b[:n]); refusal != nil {

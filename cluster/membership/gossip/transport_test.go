@@ -10,7 +10,7 @@ import (
 )
 
 func TestStreamsAreReleasedOnceAndClosedOnShutdown(t *testing.T) {
-	tr, err := listen("127.0.0.1:0", "test", netip.MustParseAddr("127.0.0.1"))
+	tr, err := listen("127.0.0.1:0", "test", netip.MustParseAddr("127.0.0.1"), nil)
 	if err != nil {
 		t.Fatal(err)
 	}

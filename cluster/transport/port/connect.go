@@ -93,14 +93,31 @@ func (p *Port) serveConn(ctx context.Context, tcp *net.TCPConn) {
 	p.pending.remove(tcp)
 	if err != nil {
 		_ = h.conn.Close()
-		if r, ok := errors.AsType[*refusal](err); ok && r.remote && errors.Is(err, ErrWrongNode) && h.peer.cluster != uuid.Nil {
-			p.noteCaller(h.peer)
-			return // routine while this peer replaces a member
-		}
-		p.logFailure(ctx, h, err)
+		p.noteFailure(ctx, h, err)
 		return
 	}
 	h.conn.serve(ctx, h.conn)
+}
+
+// noteFailure handles the failed handshake of an inbound connection.
+func (p *Port) noteFailure(ctx context.Context, h *handshake, err error) {
+	isOfCluster := h.peer.cluster != uuid.Nil
+	if errors.Is(err, ErrUnknownHost) { // Config.Admits reports it
+		if isOfCluster && h.self.cluster == uuid.Nil {
+			p.noteCaller(h.peer) // this peer may replace a member, and lack the seeds
+		}
+
+		return
+	}
+
+	r, isRefusal := errors.AsType[*refusal](err)
+	expectsAnother := isRefusal && r.remote && errors.Is(err, ErrWrongNode)
+	if expectsAnother && isOfCluster { // routine while this peer replaces a member
+		p.noteCaller(h.peer)
+		return
+	}
+
+	p.logFailure(ctx, h, err)
 }
 
 // joinedMeanwhile ends a routine refusal: the next attempt succeeds.

@@ -91,7 +91,7 @@ func (h *handshake) dial(ctx context.Context) error {
 	if err := writeMessage(h.conn, codeOK, h.self.encode()); err != nil {
 		return err
 	}
-	if err := h.readHello(); err != nil {
+	if err := h.readHello(ctx); err != nil {
 		return err
 	}
 	return h.proveFirst()
@@ -108,7 +108,7 @@ func (h *handshake) accept(ctx context.Context) error {
 	if err := h.startTLS(ctx, tls.Server); err != nil {
 		return err
 	}
-	if err := h.readHello(); err != nil {
+	if err := h.readHello(ctx); err != nil {
 		return err
 	}
 	if err := writeMessage(h.conn, codeOK, h.self.encode()); err != nil {
@@ -139,8 +139,8 @@ func (h *handshake) readPrelude() error {
 	return nil
 }
 
-// readHello reads the peer's hello and checks its cluster, node id and certificate.
-func (h *handshake) readHello() error {
+// readHello reads the peer's hello and checks its host, cluster, node id and certificate.
+func (h *handshake) readHello(ctx context.Context) error {
 	body, err := readMessage(h.conn)
 	if err != nil {
 		return err
@@ -149,6 +149,11 @@ func (h *handshake) readHello() error {
 	if err != nil {
 		return err
 	}
+
+	if !h.admitsHost(ctx) { // first, because the other refusals tell this cluster's id
+		return refuse(ErrUnknownHost, "%v", addrOf(h.conn.tcp))
+	}
+
 	self := h.self
 	peer := h.peer
 	switch {
@@ -164,6 +169,22 @@ func (h *handshake) readHello() error {
 		return refuse(ErrWrongNode, "node %v was dialed, node %v (%q) answers", h.want, peer.node, peer.nodeName)
 	}
 	return h.checkCertificate()
+}
+
+// admitsHost asks Config.Admits, if the address is all that speaks for a caller.
+func (h *handshake) admitsHost(ctx context.Context) bool {
+	admits := h.port.config.Admits
+	isPlainCaller := h.role == roleAcceptor && h.prelude.auth == 0
+	if !isPlainCaller || admits == nil {
+		return true
+	}
+
+	var member string
+	if h.self.cluster != uuid.Nil && h.peer.cluster == h.self.cluster {
+		member = h.peer.node.String()
+	}
+
+	return admits(ctx, addrOf(h.conn.tcp), member)
 }
 
 // A proof is an HMAC-SHA256 over the handshake transcript, keyed by a subkey of the cluster key. It

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"net/netip"
 	"os"
 	"sync"
 	"time"
@@ -48,6 +49,10 @@ type Config struct {
 
 	Keys  *keyring.Ring // nil or empty: no key
 	Certs *Certificates // nil: no certificates
+
+	// Admits judges a caller that has neither a key nor a certificate. member is its node id if it knows this
+	// cluster's id, and otherwise empty. nil admits all.
+	Admits func(ctx context.Context, host netip.Addr, member string) bool
 
 	// Resolve returns the host:port of a node's cluster port, or "" if unknown. Optional.
 	Resolve func(nodeID string) string

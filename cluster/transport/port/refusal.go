@@ -17,6 +17,7 @@ var (
 	ErrFenced       = errors.New("raft is fenced off")
 	ErrUnserved     = errors.New("no service for this kind of connection")
 	ErrTooMany      = errors.New("too many connections")
+	ErrUnknownHost  = errors.New("host has no cluster key, and is not named in -retry-join")
 )
 
 // refusalCode is the wire form of a reason. The numbers must never change.
@@ -28,7 +29,7 @@ const maxRefusalText = 300 // bytes
 
 // reasons are in the order of their codes, from 1.
 func reasons() []error {
-	return []error{ErrOtherCluster, ErrUntrusted, ErrIncompatible, ErrWrongNode, ErrFenced, ErrUnserved, ErrTooMany}
+	return []error{ErrOtherCluster, ErrUntrusted, ErrIncompatible, ErrWrongNode, ErrFenced, ErrUnserved, ErrTooMany, ErrUnknownHost}
 }
 
 // refusal is an error that is sent to the other side.

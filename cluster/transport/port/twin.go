@@ -2,6 +2,7 @@ package port
 
 import (
 	"context"
+	"errors"
 
 	"github.com/google/uuid"
 )
@@ -39,16 +40,24 @@ func (p *Port) HasTwinAt(ctx context.Context, addr string) bool {
 // the handshake would end before the other side has proved that it belongs to the cluster.
 func dialOwnID(ctx context.Context, config Config, caller, addr string) *Conn {
 	own := config.NodeID
-	config.NodeID = caller
 	config.Log = nil // a stranger at a former address is no news
 	config.HandshakeTimeout = confirmTimeout
-	dialer, err := newPort(config)
-	if err != nil {
-		return nil
+
+	dialAs := func(id string) (*Conn, error) {
+		config.NodeID = id
+		dialer, err := newPort(config)
+		if err != nil {
+			return nil, err
+		}
+
+		return dialer.Dial(ctx, KindLiveness, Target{ID: own, Addr: addr})
 	}
-	conn, err := dialer.Dial(ctx, KindLiveness, Target{ID: own, Addr: addr})
-	if err != nil {
-		return nil
+
+	conn, err := dialAs(caller)
+	if errors.Is(err, ErrUnknownHost) {
+		_, _ = dialAs(own) // this always fails, but a member's id makes the host known
+		conn, _ = dialAs(caller)
 	}
+
 	return conn
 }

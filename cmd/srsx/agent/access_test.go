@@ -60,8 +60,8 @@ func TestRemoteClientsNeedAToken(t *testing.T) {
 				t.Errorf("%s: %s %s = %d %s; want 401", address, write[0], write[1], status, body)
 			}
 		}
-		if status, body := remote.Call(t, "POST", agenttest.RegisterPath, agenttest.Heartbeat("v"+address, "1", address, "1935")); status != http.StatusOK {
-			t.Errorf("%s registers itself = %d %s", address, status, body)
+		if status, body := remote.Call(t, "POST", agenttest.RegisterPath, agenttest.Heartbeat("v"+address, "1", address, "1935")); status != http.StatusForbidden {
+			t.Errorf("%s registers itself = %d %s; want 403", address, status, body)
 		}
 	}
 	// A request that a local proxy forwards is not local.
@@ -103,7 +103,7 @@ func TestRegisterTokenGoesInThePath(t *testing.T) {
 	if status, _ := p.Local().Call(t, "POST", agenttest.RegisterPath, beat); status != http.StatusUnauthorized {
 		t.Errorf("without the token from this host = %d; want 401: it is needed from everywhere", status)
 	}
-	open := agenttest.Start(t, agenttest.Options{})
+	open := agenttest.Start(t, agenttest.Options{Flags: []string{"-origin-allow", agenttest.RemoteIP}})
 	if status, body := open.From(agenttest.RemoteIP).Call(t, "POST", agenttest.RegisterPath+"/any", beat); status != http.StatusOK {
 		t.Errorf("a token where none is needed = %d %s; want it taken", status, body)
 	}
@@ -156,14 +156,14 @@ func TestCrossSiteRequestsAreRefused(t *testing.T) {
 
 func TestOriginAddressMustBeCallerOrAllowed(t *testing.T) {
 	t.Parallel()
-	p := agenttest.Start(t, agenttest.Options{Flags: []string{"-origin-allow", "10.0.0.0/8,127.0.0.1"}})
+	p := agenttest.Start(t, agenttest.Options{Flags: []string{"-origin-allow", "10.0.0.0/8,127.0.0.1," + agenttest.RemoteIP}})
 	_, rtmpPort, _ := strings.Cut(p.RTMP, ":")
 	for _, test := range []struct {
 		ip, rtmp, caller string
 		want             int
 	}{
 		{agenttest.RemoteIP, "1935", agenttest.RemoteIP, 200},
-		{agenttest.RemoteIP, "1935", "203.0.113.10", 403},
+		{"203.0.113.10", "1935", agenttest.RemoteIP, 403},
 		{"10.1.2.3", "1935", agenttest.RemoteIP, 200},
 		{"192.168.1.1", "1935", agenttest.RemoteIP, 403}, // in the default, not here
 		{"127.0.0.1", rtmpPort, "127.0.0.1", 403},
@@ -182,7 +182,7 @@ func TestOriginAddressMustBeCallerOrAllowed(t *testing.T) {
 func TestAnAddressOverrideServesAnOriginInAContainer(t *testing.T) {
 	t.Parallel()
 	o := origintest.Start(t, origintest.Config{Server: "inner"})
-	p := agenttest.Start(t, agenttest.Options{Config: "origins:\n  - {id: inner, address: 127.0.0.1, weight: 30}\n"})
+	p := agenttest.Start(t, agenttest.Options{Config: "origins:\n  - {id: inner, address: 127.0.0.1, weight: 30}\norigin-allow: " + agenttest.RemoteIP})
 	_, port, _ := strings.Cut(o.RTMP(), ":")
 	if status, body := p.From(agenttest.RemoteIP).Call(t, "POST", agenttest.RegisterPath, agenttest.Heartbeat("inner", "1", "172.17.0.2", port)); status != http.StatusOK {
 		t.Fatalf("register = %d %s", status, body)
@@ -234,6 +234,8 @@ func TestARelayLoopIsRefused(t *testing.T) {
 
 func TestInsecurePeerWarnsOnce(t *testing.T) {
 	t.Parallel()
+
+	const otherHost = "-retry-join=peer2.invalid:12027"
 	cluster := func(host string) []string {
 		return []string{"-bootstrap-expect", "1", "-cluster", host + ":0", "-gossip", host + ":0", "-advertise", "127.0.0.1"}
 	}
@@ -245,14 +247,11 @@ func TestInsecurePeerWarnsOnce(t *testing.T) {
 		flags    []string
 		insecure bool
 	}{
-		"open":             {[]string{"-system-api", ":0"}, true},
-		"with a token":     {[]string{"-system-api", "0.0.0.0:0", "-token", "t"}, true}, // registration is still open
-		"register token":   {[]string{"-system-api", ":0", "-register-token", "t"}, false},
-		"on loopback only": {nil, false},
-		"cluster":          {cluster("0.0.0.0"), true},
-		"with a key":       {append(cluster("0.0.0.0"), "-encrypt", keyring.Generate().Encode()), false},
-		"with a saved key": {append(cluster("0.0.0.0"), "-data-dir", saved), false},
-		"cluster here":     {cluster("127.0.0.1"), false},
+		"single peer":      {[]string{"-system-api", ":0"}, false},
+		"cluster here":     {cluster("0.0.0.0"), false},
+		"other hosts":      {append(cluster("0.0.0.0"), otherHost), true},
+		"with a key":       {append(cluster("0.0.0.0"), otherHost, "-encrypt", keyring.Generate().Encode()), false},
+		"with a saved key": {append(cluster("0.0.0.0"), otherHost, "-data-dir", saved), false},
 	} {
 		p := agenttest.Start(t, agenttest.Options{Flags: test.flags})
 		_, port, err := net.SplitHostPort(p.System)
@@ -269,23 +268,6 @@ func TestInsecurePeerWarnsOnce(t *testing.T) {
 		if out := p.MustRun(t, "members"); !strings.Contains(out, "INSECURE") || strings.Contains(out, "true") != test.insecure {
 			t.Errorf("%s: members prints %s", name, out)
 		}
-	}
-}
-
-func TestReloadedRegisterTokenClearsInsecure(t *testing.T) {
-	t.Parallel()
-	p := agenttest.Start(t, agenttest.Options{Config: "token: t\n", Flags: []string{"-system-api", "0.0.0.0:0"}})
-	insecure := func() bool {
-		var data struct{ Members []struct{ Insecure bool } }
-		p.Get(t, "/api/v1/members", &data)
-		return data.Members[0].Insecure
-	}
-	if !insecure() {
-		t.Error("a peer with open registration is not reported as insecure")
-	}
-	p.ReloadWith(t, "token: t\nregister-token: r\n", "configuration reloaded")
-	if insecure() {
-		t.Error("members still says insecure, though registration needs a token")
 	}
 }
 

@@ -100,6 +100,7 @@ type agent struct {
 	adviser   *advice.Adviser
 	static    *static.Keeper
 	origins   *origins.Static
+	absent    origins.Absent
 	upstreams *edge.UpstreamPeers // nil unless this is an edge in a cluster
 	hooks     *hook.Hooks
 	guard     *access.Guard
@@ -122,8 +123,6 @@ type agent struct {
 	rtmp        *rtmp.Server
 	backendOpen atomic.Bool // backend may be read; listeners accept before that
 	isServing   atomic.Bool // the servers have started
-
-	openRegistration atomic.Bool // origins register without a token
 
 	tasks         *errgroup.Group // the first error stops the peer
 	servers       sync.WaitGroup  // done when the last TCP client has gone
@@ -151,7 +150,6 @@ func newAgent(p command.Process, source config.Source, c *config.Config) *agent 
 	a.log = slog.New(a.secrets.Handler(slog.NewMultiHandler(telemetry.NewLogger(p, &a.logTail, &a.level).Handler(), a.incidents.Handler())))
 	panics.SetLog(a.log)
 
-	a.openRegistration.Store(c.Access().RegistrationIsOpen())
 	a.uplink.Trust(c.UpstreamRoots)
 
 	return a
@@ -163,7 +161,7 @@ func (a *agent) run(ctx context.Context) (err error) {
 	defer cancel()
 
 	a.warnIgnored(ctx, a.config)
-	err = a.openDataDir()
+	err = a.openDataDir(ctx)
 	if err != nil {
 		return err
 	}

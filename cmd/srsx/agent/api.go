@@ -38,7 +38,7 @@ func (a *agent) newAdmin() *admin.Server {
 	cfg := admin.Config{
 		Node: a.node, Version: a.process.Version, Log: a.log, Gatherer: a.registry, Console: console, HideSecrets: a.secrets.HideInFile,
 		Balancer: a.balancer, Sessions: a.router, Members: a.backend.Members, Pulls: a.site.Pulls, Diagnose: checker.Diagnose, DebugFiles: a.debugFiles,
-		Access: a.config.Access(a.config.Advertise, a.node), Origins: a.originRules(),
+		Access: a.config.Access(a.config.Advertise, a.node), Origins: a.originRules(a.current()),
 		URL: a.listeners.SystemURL(), Limits: a.config.Limits.State(), OriginTTL: a.config.OriginTTL, ReadyGrace: a.config.ReadyGrace,
 		Role: a.config.Role, Sign: a.site.Sign, Redact: a.guard.Redact, Probe: a.kinds.CheckPorts, Uplink: &a.uplink, Kinds: a.kinds,
 		Identify: a.kinds.Identify, Adviser: a.adviser, OwnFindings: checker.OwnFindings, OriginWait: a.router.Health().Wait,
@@ -105,10 +105,7 @@ func (a *agent) newChecker() *checkup.Checker {
 func (a *agent) securityWarnings() []doctor.Finding {
 	isCluster := a.backend != nil && a.backend.Raft != nil
 
-	return checkup.Exposure{
-		Settings: a.config, SystemAPI: a.listeners.TCP("system-api"),
-		OpenRegistration: a.openRegistration.Load(), PlainCluster: isCluster && !a.backend.Raft.Encrypted(),
-	}.Warnings()
+	return checkup.Exposure{Settings: a.config, PlainCluster: isCluster && a.backend.Raft.TrustsOtherHosts()}.Warnings()
 }
 
 func (a *agent) newBackups() backup.Service {

@@ -35,6 +35,7 @@ func Command(p command.Process) *cli.Command {
 			if err != nil {
 				return err
 			}
+
 			if !c.Check {
 				p.JSON = command.WantsJSON(args)
 				return withNextStep(newAgent(p, source, c).run(args.Context))

@@ -64,7 +64,7 @@ func (a *agent) newHub() *edgelink.Hub {
 	return edgelink.NewHub(edgelink.HubConfig{
 		Gate: a.router, Guard: a.guard, Hooks: a.hooks, VHosts: a.vhosts, Audience: a.router.Audience, Held: a.configs.Held,
 		Alert: func(ctx context.Context, streams []lb.Stream) { a.admin.Monitor().Alert(ctx, streams) },
-		Group: a.peers, Metrics: a.registry, Log: a.log, Locator: a.site.Locator, Trusted: a.config.Trusted,
+		Group: a.peers, Metrics: a.registry, Log: a.log, Locator: a.site.Locator, Trusted: a.config.TrustedBy("api"),
 		WayKey: func(token string) [32]byte { return a.site.ClusterKey().ForEdge(token) },
 	})
 }

@@ -132,10 +132,10 @@ func TestDoctorNamesAStreamInTrouble(t *testing.T) {
 
 func TestDoctorSaysWhyAPeerIsInsecure(t *testing.T) {
 	t.Parallel()
-	p := agenttest.Start(t, agenttest.Options{Flags: []string{"-system-api", "0.0.0.0:0"}})
+	p := agenttest.Start(t, agenttest.Options{Flags: strings.Fields("-cluster 127.0.0.1:0 -gossip 127.0.0.1:0 -retry-join peer2.invalid:12027")})
 
-	if got := warningsOf(t, p, "security"); !strings.Contains(got, "-register-token") {
-		t.Errorf("findings = %q; want the missing token", got)
+	if got := warningsOf(t, p, "security"); !strings.Contains(got, "-encrypt") {
+		t.Errorf("findings = %q; want the missing key", got)
 	}
 }
 

@@ -10,22 +10,42 @@ import (
 	"golang.org/x/time/rate"
 
 	"srsx/cluster/node"
+	"srsx/cmd/srsx/agent/datadir"
 	"srsx/cmd/srsx/agent/identity"
 	"srsx/cmd/srsx/backend"
 	"srsx/proxy/http/hls"
 )
 
 // openDataDir locks the data directory, or inherits the predecessor's lock.
-func (a *agent) openDataDir() (err error) {
-	if lock := a.ports.Lock(); lock != nil {
-		a.dir, err = node.InheritDataDir(a.config.DataDir, lock)
-	} else {
-		a.dir, err = node.OpenDataDir(a.config.DataDir)
-	}
-
+func (a *agent) openDataDir(ctx context.Context) error {
+	lock := a.ports.Lock()
+	place, err := datadir.Find(a.config, a.process.Env, lock)
 	if err != nil {
 		return fmt.Errorf("-data-dir: %w", err)
 	}
+
+	a.config.DataDir = place.Path
+	if lock != nil {
+		a.dir, err = node.InheritDataDir(place.Path, lock)
+	} else {
+		a.dir, err = node.OpenDataDir(place.Path)
+	}
+
+	if errors.Is(err, node.ErrLocked) {
+		return fmt.Errorf("-data-dir: %w; a second peer needs its own ports, and its own -node or -data-dir", err)
+	}
+	if err != nil {
+		return fmt.Errorf("-data-dir: %w", err)
+	}
+
+	if !a.config.IsSet("data-dir") {
+		a.log.InfoContext(ctx, "data directory", "path", place.Path)
+	}
+
+	if err := place.Link(); err != nil {
+		a.log.WarnContext(ctx, "a start from another folder will not find this peer's keys", "err", err, "next", "set -data-dir "+place.Path)
+	}
+
 	return nil
 }
 

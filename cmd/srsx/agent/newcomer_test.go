@@ -155,13 +155,13 @@ func TestSignCommandsOfTheAccessPageFitItsRules(t *testing.T) {
 
 func TestDevTakesOriginsOfThisHostOnlyAndDoesNotWarn(t *testing.T) {
 	t.Parallel()
-	for flags, want := range map[string]int{"-dev": http.StatusUnauthorized, "-dev -origin-allow 203.0.113.0/24": http.StatusOK} {
+	for flags, want := range map[string]int{"-dev": http.StatusForbidden, "-dev -origin-allow 203.0.113.0/24": http.StatusOK} {
 		p := agenttest.Start(t, agenttest.Options{Flags: strings.Fields(flags + " -system-api :0")})
 		_, port, _ := net.SplitHostPort(p.System)
 		p.System = "127.0.0.1:" + port
 		p.StartOrigin(t, origintest.Config{})
 		status, answer := p.From(agenttest.RemoteIP).Call(t, "POST", agenttest.RegisterPath, agenttest.Heartbeat("far", "1", agenttest.RemoteIP, "1935"))
-		if warns := len(p.Logged("INSECURE")) > 0; status != want || warns != (want == http.StatusOK) {
+		if warns := len(p.Logged("INSECURE")) > 0; status != want || warns {
 			t.Errorf("%s: another host gets %d %s, and the warning is %v; want %d", flags, status, answer, warns, want)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"srsx/cmd/srsx/agent/dev"
 	"srsx/cmd/srsx/agent/origins"
+	"srsx/cmd/srsx/config"
 	"srsx/lb"
 	"srsx/proxy/origin/health"
 	"srsx/proxy/origin/registration"
@@ -46,15 +47,16 @@ func (a *agent) keepOrigins(ctx context.Context, running *sync.WaitGroup) {
 		return
 	}
 
-	saved := origins.Saved{Path: a.dir.Path("origins.json"), Settings: a.config, Balancer: a.balancer, Kinds: a.kinds}
+	saved := origins.Saved{Path: a.dir.Path("origins.json"), Settings: a.config, Balancer: a.balancer, Kinds: a.kinds, Absent: &a.absent}
 	saved.Restore(ctx)
 	a.goCounted(running, func() error { saved.Run(ctx); return nil })
 }
 
-// originRules returns the rules for registration. The listeners must be open.
-func (a *agent) originRules() registration.Rules {
+// originRules returns the rules for registration under a configuration. The listeners must be open.
+func (a *agent) originRules(c *config.Config) registration.Rules {
 	rules := registration.Rules{
-		Allow: a.config.OriginAllow, Overrides: a.current().Overrides(), OwnNames: []string{a.node, a.address}, Peers: a.peers,
+		Allow: c.OriginAllow, Senders: c.OriginHosts(), HadOrigin: a.absent.Has, Overrides: c.Overrides(),
+		OwnNames: []string{a.node, a.address}, Peers: a.peers,
 	}
 
 	if name, err := os.Hostname(); err == nil {
@@ -78,7 +80,7 @@ func (a *agent) measure(ctx context.Context) error {
 func (a *agent) newKeeper() *static.Keeper {
 	settings := static.Config{
 		Balancer: a.balancer, CheckPort: health.Checker{}.CheckPort, Log: a.log,
-		CheckNotSelf: a.originRules().CheckNotSelf, Group: a.peers,
+		CheckNotSelf: a.originRules(a.current()).CheckNotSelf, Group: a.peers,
 		CheckReplica: func(id lb.OriginID, addr netip.Addr) error { return origins.CheckReplica(a.current(), id, addr) },
 	}
 	return static.New(settings)

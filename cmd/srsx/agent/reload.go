@@ -19,7 +19,7 @@ func (a *agent) newConfigs() *reconfig.Manager {
 			a.configureChannels(next)
 		},
 		SyncOrigins:  func(ctx context.Context) error { return a.origins.Apply(ctx) },
-		CheckOrigins: func(next *config.Config) error { return origins.CheckStatic(next, a.originRules()) },
+		CheckOrigins: func(next *config.Config) error { return origins.CheckStatic(next, a.originRules(a.current())) },
 		Sessions:     a.admitted,
 		CheckStore:   a.checkFounding,
 	}
@@ -42,9 +42,7 @@ func (a *agent) putInForce(next, own *config.Config) {
 	a.balancer.SetPolicy(next.Policy())
 	a.setLimits(next.Limits, own.Limits)
 
-	rules := a.originRules()
-	rules.Overrides = next.Overrides()
-	a.admin.SetOriginRules(rules)
+	a.admin.SetOriginRules(a.originRules(next))
 	a.kinds.Configure(next)
 	a.uplink.Trust(next.UpstreamRoots)
 	a.configureChannels(next)
@@ -54,7 +52,6 @@ func (a *agent) putInForce(next, own *config.Config) {
 	a.guard.SetEdgeTokens(apiAccess.EdgeTokens())
 	a.guard.SetTokens(apiAccess.Secrets())
 	a.admin.SetAccess(apiAccess)
-	a.openRegistration.Store(apiAccess.RegistrationIsOpen())
 	if a.certs != nil {
 		a.certs.Reload()
 	}

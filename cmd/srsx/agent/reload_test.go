@@ -77,7 +77,7 @@ func TestReloadLeavesUnchangedOriginsAlone(t *testing.T) {
 
 func TestReloadLogsSettingsThatNeedARestart(t *testing.T) {
 	t.Parallel()
-	p := agenttest.Start(t, agenttest.Options{Config: "node: a\n"})
+	p := agenttest.Start(t, agenttest.Options{Defaults: true, Config: "node: a\n"})
 	output := p.ReloadWith(t, "node: b\nplace-timeout: 1s\nslow-start: 1s\nlog-level: warn\ntoken: new\nvhosts: [a.example]\nlimits: {sessions: 5}\n"+
 		"origins:\n  - {id: later, address: 10.0.0.9}\ntrusted: [10.0.0.0/8]\n", "changed settings wait for a restart")
 	var names []string

@@ -14,7 +14,7 @@ import (
 
 func TestSRSAPIIsServedOnTheAPIPort(t *testing.T) {
 	t.Parallel()
-	p := agenttest.Start(t, agenttest.Options{Flags: []string{"-token", "secret"}})
+	p := agenttest.Start(t, agenttest.Options{Flags: []string{"-token", "secret", "-api-needs-login=false"}})
 	o := origintest.Start(t, origintest.Config{})
 	mux := http.NewServeMux()
 	for _, list := range []string{"streams", "clients", "vhosts"} {

@@ -84,6 +84,7 @@ func TestListenersHaveSeveralPortsAndTheAPISharesOne(t *testing.T) {
 	shared, onlyHTTP, onlyAPI, secondRTMP := free(), free(), free(), free()
 	p := agenttest.Start(t, agenttest.Options{Flags: []string{
 		"-http", onlyHTTP + "," + shared, "-api", shared + "," + onlyAPI, "-rtmp", "127.0.0.1:0," + secondRTMP, "-cert", cert, "-http2",
+		"-api-needs-login=false",
 	}})
 
 	client := newClient(t, ca.Trust("media.example.com"))
@@ -356,7 +357,7 @@ func TestOnlyTheChosenListenersBelieveAProxy(t *testing.T) {
 	t.Parallel()
 
 	for setting, isBelieved := range map[string]bool{"trusted: none": false, "trusted-at: [rtmp, api]": false, "trusted-at: http": true} {
-		p := agenttest.Start(t, agenttest.Options{Config: setting + "\nplace-timeout: 10ms\naccess: {play: [{from: 10.0.0.1}]}"})
+		p := agenttest.Start(t, agenttest.Options{Config: setting + "\nplace-timeout: 10ms\naccess: {play: [{from: 10.0.0.1}]}", Defaults: true})
 
 		got := answerTo(t, newClient(t, nil), http.MethodGet, "http://"+p.HTTP+"/live/cam.flv", "10.0.0.1")
 		if strings.HasPrefix(got, "403") == isBelieved {

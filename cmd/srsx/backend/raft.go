@@ -14,6 +14,7 @@ import (
 	"srsx/lb/group"
 	"srsx/lb/replicated"
 	"srsx/proxy/admin"
+	"srsx/proxy/inet/hostnet"
 )
 
 // Raft is the Fleet of -lb raft.
@@ -35,7 +36,8 @@ func (b *Backend) openRaft(ctx context.Context) error {
 		Listen: c.Cluster, GossipListen: c.Gossip, Advertise: addresses.AdvertisedHost(c.Cluster), GossipAdvertise: addresses.AdvertisedHost(c.Gossip),
 		SystemAddr: addresses.SystemAddress(), MediaPorts: addresses.MediaPorts(), MediaHosts: addresses.MediaHosts(),
 		Join: c.Join, RetryJoin: c.RetryJoin, Expect: c.BootstrapExpect, NonVoter: c.NonVoter, ServesAlone: c.ServeAlone,
-		Key: c.Encrypt, Certificates: c.ClusterCertificates(), Multiplier: c.RaftMultiplier,
+		IsThisHost: func(addr netip.Addr) bool { return hostnet.Has(addr) || hostnet.IsContainer(addr) },
+		Key:        c.Encrypt, Certificates: c.ClusterCertificates(), Multiplier: c.RaftMultiplier,
 		Observer: balancer, Answer: b.config.Peers.AnswerAsLeader, Poll: b.config.Peers.AnswerAsVoter,
 		OnLeadership: func(l node.Leadership) { balancer.SetLeader(l.Established) },
 		Vitals:       b.config.Vitals, Media: b.config.Answer, StartReady: b.config.StartsReady, OnClosedPort: b.tellSeed, Log: b.config.Log,

@@ -79,8 +79,16 @@ func (c *Config) isShared(addr string) bool {
 // TrustedBy returns the proxies that may name a client at the listener of a flag.
 func (c *Config) TrustedBy(flag string) inet.Networks {
 	isSelectable := lb.OverTCP.Includes(flag)
-	if isSelectable && len(c.TrustedAt) > 0 && !slices.Contains(c.TrustedAt, flag) {
+	isSelected := slices.Contains(c.TrustedAt, flag)
+	if isSelectable && len(c.TrustedAt) > 0 && !isSelected {
 		return nil
+	}
+
+	// A web server on this host may pass on what a stranger wrote, so only the operator can vouch for loopback. But at
+	// the system API this host has all rights, and a forged address gains it nothing.
+	trustsLoopback := isSelected || flag == "system-api"
+	if trustsLoopback && !c.IsSet("trusted") {
+		return inet.Networks{netip.MustParsePrefix("127.0.0.0/8"), netip.MustParsePrefix("::1/128")}
 	}
 
 	return c.Trusted

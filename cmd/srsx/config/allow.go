@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"srsx/proxy/inet"
 	"srsx/proxy/session/hook"
 )
 
@@ -41,6 +42,16 @@ func (c *Config) checkOriginAddr(addr netip.Addr) error {
 		return fmt.Errorf("%s is not in -origin-allow", addr)
 	}
 	return nil
+}
+
+// OriginHosts returns the hosts that the operator allows to register without a token. The default of
+// -origin-allow names none: a private network has strangers too.
+func (c *Config) OriginHosts() inet.Networks {
+	if c.IsSet("origin-allow") {
+		return c.OriginAllow
+	}
+
+	return c.SystemAllow
 }
 
 // sharedHost is a host that the shared configuration names.

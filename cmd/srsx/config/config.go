@@ -57,11 +57,11 @@ type Config struct {
 	Advertise     string   `flag:"advertise" env:"PROXY_ADVERTISE" as:"host" help:"address at which others reach this peer (default: the IP of -cluster, else the one that routes to the other peers)"`
 	RTCCandidates []string `flag:"rtc-candidate" env:"PROXY_RTC_CANDIDATE" as:"candidates" help:"comma-separated host[:port] at which WebRTC clients reach -rtc (default: -advertise, else the address the client used and this host's addresses)"`
 	WHIPTerminate bool     `flag:"whip-terminate" env:"PROXY_WHIP_TERMINATE" default:"false" help:"end the WebRTC of encoders at this peer, so that they outlive their origin; their UDP must then reach the peer that answered them"`
-	DataDir       string   `flag:"data-dir" env:"PROXY_DATA_DIR" default:"./srsx-data" help:"directory for the peer's identity, keys and Raft log"`
+	DataDir       string   `flag:"data-dir" env:"PROXY_DATA_DIR" help:"directory for the peer's identity, keys and Raft log (default: ./srsx-data if it exists, else one for this -node in ~/.local/state/srsx)"`
 
-	OriginAllow inet.Networks `flag:"origin-allow" env:"PROXY_ORIGIN_ALLOW" default:"127.0.0.0/8,::1,10.0.0.0/8,172.16.0.0/12,192.168.0.0/16,fc00::/7" as:"networks" help:"networks allowed for the addresses that origins register, and that the shared configuration gives them"`
+	OriginAllow inet.Networks `flag:"origin-allow" env:"PROXY_ORIGIN_ALLOW" default:"127.0.0.0/8,::1,10.0.0.0/8,172.16.0.0/12,192.168.0.0/16,fc00::/7" as:"networks" reload:"true" help:"networks allowed for the addresses of origins that register or are in the shared configuration; if you set it, its hosts may also register without a token"`
 	HookAllow   inet.Networks `flag:"hook-allow" env:"PROXY_HOOK_ALLOW" as:"networks" reload:"true" help:"networks allowed for the hooks of the shared configuration (default: all but link-local and multicast)"`
-	Trusted     inet.Networks `flag:"trusted" env:"PROXY_TRUSTED" default:"127.0.0.0/8,::1" as:"proxies" help:"networks trusted to send PROXY protocol, X-Forwarded-For and F3 headers, or none"`
+	Trusted     inet.Networks `flag:"trusted" env:"PROXY_TRUSTED" as:"proxies" help:"networks trusted to send PROXY protocol, X-Forwarded-For and F3 headers, or none (default: none, but this host at -system-api and at the listeners in -trusted-at)"`
 	SystemAllow inet.Networks `flag:"system-allow" env:"PROXY_SYSTEM_ALLOW" as:"networks" reload:"true" help:"networks that may use the system API, besides this host (default: all)"`
 
 	TrustedAt []string `flag:"trusted-at" env:"PROXY_TRUSTED_AT" as:"tcp-flags" help:"which of the listeners rtmp, http, api and rtsp believe -trusted (default: all)"`
@@ -73,7 +73,7 @@ type Config struct {
 	Token         string `flag:"token" env:"PROXY_TOKEN" as:"secret" reload:"true" help:"bearer token of the system API"`
 	RegisterToken string `flag:"register-token" env:"PROXY_REGISTER_TOKEN" as:"path-secret" reload:"true" help:"token that origins must put in the registration path"`
 	OriginAPIAuth string `flag:"origin-api-auth" env:"PROXY_ORIGIN_API_AUTH" as:"secret" reload:"true" help:"user:password or bearer=TOKEN for the origins' HTTP API; also admits callers of SRS's API at -api"`
-	APINeedsLogin bool   `flag:"api-needs-login" env:"PROXY_API_NEEDS_LOGIN" default:"false" reload:"true" help:"callers of SRS's API on this host need a login too, such as a web server that passes requests on"`
+	APINeedsLogin bool   `flag:"api-needs-login" env:"PROXY_API_NEEDS_LOGIN" default:"true" reload:"true" help:"callers of SRS's API on this host need a login too; false is safe only if nothing on this host passes requests on to -api"`
 
 	RegisterAuthEnabled bool   `env:"PROXY_HTTP_API_AUTH_ENABLED" reload:"true" help:"on: registration needs a token, as at the proxy of SRS 8"`
 	RegisterAuthType    string `env:"PROXY_HTTP_API_AUTH_TYPE" reload:"true" help:"type of that token; must be bearer"`
@@ -156,8 +156,8 @@ type Config struct {
 
 	// More than 7 voters would make commits slower and no safer.
 	BootstrapExpect int      `flag:"bootstrap-expect" env:"PROXY_BOOTSTRAP_EXPECT" default:"0" as:"range 0 7" help:"bootstrap the cluster once this many peers have met; 1: alone"`
-	Join            []string `flag:"join" env:"PROXY_JOIN" as:"seeds" help:"gossip addresses of peers; at least one must answer"`
-	RetryJoin       []string `flag:"retry-join" env:"PROXY_RETRY_JOIN" as:"seeds" help:"gossip addresses of peers, retried forever"`
+	Join            []string `flag:"join" env:"PROXY_JOIN" as:"seeds" help:"gossip addresses of peers; at least one must answer; their hosts need no -encrypt to take part"`
+	RetryJoin       []string `flag:"retry-join" env:"PROXY_RETRY_JOIN" as:"seeds" help:"gossip addresses of peers, retried forever; their hosts need no -encrypt to take part"`
 	RequireConfig   bool     `flag:"require-config" env:"PROXY_REQUIRE_CONFIG" default:"false" reload:"true" help:"refuse clients while the cluster has no shared configuration"`
 	NonVoter        bool     `flag:"non-voter" env:"PROXY_NON_VOTER" default:"false" help:"run as a replica that never votes"`
 	ClusterName     string   `flag:"cluster-name" env:"PROXY_CLUSTER_NAME" default:"srsx" help:"name of the cluster; peers of other clusters are ignored"`
@@ -247,12 +247,12 @@ func (c *Config) Access(hosts ...string) admin.Access {
 		RegisterToken: c.RegisterToken,
 		Tokens:        c.tokens,
 		From:          c.SystemAllow,
-		Trusted:       c.Trusted,
+		Trusted:       c.TrustedBy("system-api"),
+		APITrusted:    c.TrustedBy("api"),
 		Hosts:         hosts,
 		Origins:       c.originAuth(),
 
 		SRSNeedsLogin:      c.APINeedsLogin,
-		LocalRegistration:  c.registersLocally(),
 		ClosedRegistration: c.IsEdgeWithToken(), // a host that registered would get pulls and publishers
 	}
 }

@@ -44,11 +44,10 @@ func Has(addr netip.Addr) bool {
 
 // IsHostOnly reports whether addr leads to something else at each host: it is on loopback, or in a
 // network of Docker or Podman on this host.
-func IsHostOnly(addr netip.Addr) bool {
-	if addr.IsLoopback() {
-		return true
-	}
+func IsHostOnly(addr netip.Addr) bool { return addr.IsLoopback() || IsContainer(addr) }
 
+// IsContainer reports whether addr is in a network of Docker or Podman on this host.
+func IsContainer(addr netip.Addr) bool {
 	interfaces, _ := net.Interfaces() // a failure leaves none
 	for _, i := range interfaces {
 		if !unroutedBridge.MatchString(i.Name) {

@@ -12,6 +12,7 @@ import (
 
 	"srsx/lb"
 	"srsx/lb/local"
+	"srsx/proxy/inet"
 	"srsx/proxy/origin/generic"
 	"srsx/proxy/origin/kind"
 	"srsx/proxy/origin/registration"
@@ -36,7 +37,8 @@ func newHost(t *testing.T, overrides map[string]registration.Override, ports map
 	t.Helper()
 	balancer := local.New(local.Config{Peer: "p", Probe: func(context.Context, lb.Origin) error { return nil }})
 	t.Cleanup(func() { _ = balancer.Close() })
-	h := &host{Registrar: registration.NewRegistrar(balancer, registration.Rules{Overrides: overrides}, time.Minute), ports: ports}
+	rules := registration.Rules{Overrides: overrides, Senders: inet.Networks{netip.MustParsePrefix("192.0.2.0/24")}}
+	h := &host{Registrar: registration.NewRegistrar(balancer, rules, time.Minute), ports: ports}
 	h.Identify = func(_ context.Context, o lb.Origin) (kind.Profile, error) {
 		h.asked++
 		for _, endpoint := range slices.Concat(o.Endpoints.API, o.Endpoints.HTTP) {
@@ -100,8 +102,11 @@ func TestAnOriginWithoutPortsKeepsItsIdentity(t *testing.T) {
 
 func TestOnlyAnAllowedAddressIsAsked(t *testing.T) {
 	h := newHost(t, nil, map[string]kind.Profile{"1985": oldSRS("vid-a", "run1")})
-	_, _, err := h.Register(t.Context(), registration.Heartbeat{IP: hostIP}, registration.Caller{Addr: netip.MustParseAddr("192.0.2.6")})
-	if err == nil || h.asked > 0 {
-		t.Errorf("a heartbeat for another host: %v after %d questions; want a refusal and none", err, h.asked)
+	const stranger = "198.51.100.7"
+	for caller, ip := range map[string]string{"192.0.2.6": hostIP, stranger: stranger} {
+		_, _, err := h.Register(t.Context(), registration.Heartbeat{IP: ip}, registration.Caller{Addr: netip.MustParseAddr(caller)})
+		if err == nil || h.asked > 0 {
+			t.Errorf("a heartbeat from %s for %s: %v after %d questions; want a refusal and none", caller, ip, err, h.asked)
+		}
 	}
 }

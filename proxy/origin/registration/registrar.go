@@ -41,11 +41,15 @@ type Registrar struct {
 	ttl      time.Duration
 	started  time.Time
 	callers  lru.Cache[lb.OriginID, netip.Addr] // each origin's source address, which differs from its IP behind NAT
+	unnamed  lru.Cache[netip.Addr, time.Time]   // see [Registrar.Unnamed]
 }
 
 // NewRegistrar returns a registrar. An origin that has sent no heartbeat for ttl may be replaced.
 func NewRegistrar(balancer lb.Balancer, rules Rules, ttl time.Duration) *Registrar {
-	r := &Registrar{balancer: balancer, ttl: ttl, started: time.Now(), callers: lru.New[lb.OriginID, netip.Addr](maxCallers)}
+	r := &Registrar{
+		balancer: balancer, ttl: ttl, started: time.Now(),
+		callers: lru.New[lb.OriginID, netip.Addr](maxCallers), unnamed: lru.New[netip.Addr, time.Time](maxRefusals),
+	}
 	r.SetRules(rules)
 	return r
 }
@@ -60,6 +64,12 @@ func (r *Registrar) Register(ctx context.Context, beat Heartbeat, from Caller) (
 	if rules.overrideOf(beat).Address == "" {
 		beat.IP = rules.commonAddress(beat.IP, from)
 	}
+
+	sender := r.standingOf(ctx, rules, beat, from)
+	if sender == stranger && !r.mayDescribeKnownOrigin(rules, beat) {
+		return lb.Origin{}, false, r.refuseStranger(rules, beat, from)
+	}
+
 	if beat.lacksPorts() && r.Identify != nil {
 		if known, _ := r.balancer.Origin(lb.OriginID(beat.DeviceID)); known.Static {
 			return known.Origin, false, nil // its entry has the ports
@@ -71,31 +81,55 @@ func (r *Registrar) Register(ctx context.Context, beat Heartbeat, from Caller) (
 			return lb.Origin{}, false, err
 		}
 	}
+
 	registration, err := rules.Registration(beat)
 	if err != nil {
 		return lb.Origin{}, false, err
 	}
+
 	origin = registration.Origin
+	if sender == stranger && !r.isKnownBehindNAT(origin, from) {
+		return lb.Origin{}, false, r.refuseStranger(rules, beat, from)
+	}
+
 	err = rules.admit(origin, from, rules.overrideOf(beat).Address)
 	if err != nil {
 		return lb.Origin{}, false, err
 	}
+
+	changed, err = r.commit(ctx, registration, from)
+	if err != nil {
+		return lb.Origin{}, false, err
+	}
+
+	r.noteStanding(from, sender)
+
+	return origin, changed, nil
+}
+
+// commit passes a valid registration to the balancer, unless the origin's id belongs to another caller.
+func (r *Registrar) commit(ctx context.Context, registration lb.Registration, from Caller) (changed bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+
+	origin := registration.Origin
 	unchanged, err := r.mayChange(origin, from)
 	isOwner := err == nil || from.HasToken
 	if !isOwner && !r.isBack(ctx, origin) {
 		r.balancer.Suspect(origin.ID, errClaimed) // if it has moved, its next heartbeat finds the old entry down
-		return lb.Origin{}, false, err
+		return false, err
 	}
+
 	err = r.balancer.Register(ctx, registration)
 	if err != nil {
-		return lb.Origin{}, false, fmt.Errorf("register %s: %w", beat.Server, err)
+		return false, fmt.Errorf("register %s: %w", origin.ID, err)
 	}
+
 	if !unchanged && isOwner {
 		r.callers.Add(origin.ID, from.Addr)
 	}
-	return origin, !unchanged, nil
+
+	return !unchanged, nil
 }
 
 // mayChange stops a caller from changing the incarnation or endpoints of a live origin, unless it

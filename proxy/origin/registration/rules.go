@@ -19,6 +19,8 @@ import (
 // Rules restrict and complete the registrations of origins.
 type Rules struct {
 	Allow     inet.Networks                     // allowed origin addresses
+	Senders   inet.Networks                     // hosts that the operator allows to register without a token
+	HadOrigin func(netip.Addr) bool             // a host had an origin before a restart that lost the state; optional
 	Own       []netip.AddrPort                  // this peer's TCP listeners
 	OwnUDP    []netip.AddrPort                  // and its UDP ports
 	OwnNames  []string                          // this peer's names and addresses, besides localhost

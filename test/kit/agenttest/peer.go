@@ -28,6 +28,9 @@ type Options struct {
 	// CheckTimeout slows the verdict that an origin hangs, for a test that needs a stream to stay where it is.
 	CheckTimeout time.Duration
 
+	// Defaults keeps the peer from trusting loopback, from where most tests name their clients as a proxy does.
+	Defaults bool
+
 	Flags  []string
 	Env    map[string]string
 	Config string // YAML
@@ -72,7 +75,11 @@ func launch(t *testing.T, o Options) *Peer {
 		o.Flags = append(o.Flags, "-config", p.configFile)
 	}
 	env := map[string]string{"PROXY_DRAIN_DELAY": "0"}
+	if !o.Defaults && !strings.Contains(o.Config, "trusted:") { // a variable would win over the file
+		env["PROXY_TRUSTED"] = "127.0.0.0/8,::1"
+	}
 	maps.Copy(env, o.Env)
+
 	const free = "127.0.0.1:0"
 	args := append([]string{
 		"srsx", "agent", "-rtmp", free, "-http", free, "-api", free, "-system-api", free, "-rtc", free, "-srt", free,

@@ -14,6 +14,9 @@ import (
 // Patient is the flag for [waittest.RaftMultiplier].
 func Patient() string { return fmt.Sprint("-raft-multiplier=", waittest.RaftMultiplier) }
 
+// ClusterKey is the variable that lets peers join from hosts that no seed names.
+const ClusterKey = "PROXY_ENCRYPT=AQIDBAUGBwgJCgsMDQ4PEBESExQVFhcYGRobHB0eHyA="
+
 // Cluster is what the peers of one cluster have in common. The zero value is a Raft cluster that expects three.
 type Cluster struct {
 	Flags, Env []string            // a peer's own come later, and so they win

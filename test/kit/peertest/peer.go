@@ -14,6 +14,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -76,12 +77,35 @@ type Options struct {
 	Flags  []string
 	Env    []string
 	Config string // YAML, written to a file
+	// Defaults leaves out [Options.trust], so that the peer trusts only what it does for a user.
+	Defaults bool
 	// NotReady: do not wait for /readyz.
 	NotReady bool
 	DataDir  string // empty: a temporary folder
 	Node     string // name; empty: peer1
 	Ports    *Ports // empty: free ones, or at a Host the default ones
 	Host     Host   // nil: this machine
+}
+
+// AllowOrigins is the variable that lets all hosts of a test network register origins.
+const AllowOrigins = "PROXY_ORIGIN_ALLOW=127.0.0.0/8,::1,10.0.0.0/8,172.16.0.0/12,192.168.0.0/16,fc00::/7"
+
+// trust returns the variables that suit most tests. They play many clients from loopback, and run origins on hosts
+// of their own.
+func (o Options) trust() (env []string) {
+	if o.Defaults {
+		return nil
+	}
+
+	if !strings.Contains(o.Config, "trusted:") { // a variable would win over the file
+		env = append(env, "PROXY_TRUSTED=127.0.0.0/8,::1")
+	}
+
+	if o.Host != nil && !strings.Contains(o.Config, "origin-allow:") {
+		env = append(env, AllowOrigins)
+	}
+
+	return env
 }
 
 func (o Options) ports(tb testing.TB) *Ports {
@@ -137,7 +161,7 @@ func Start(tb testing.TB, o Options) *Peer {
 	p.Process = Run(tb, Command{
 		Path: cmp.Or(o.Binary, binary), Args: append(args, o.Flags...),
 		// Tests have no load balancer, so skip the drain delay.
-		Env: append([]string{"GO_PPROF=" + p.Pprof, "PROXY_DRAIN_DELAY=0"}, o.Env...), Host: p.Host,
+		Env: slices.Concat([]string{"GO_PPROF=" + p.Pprof, "PROXY_DRAIN_DELAY=0"}, o.trust(), o.Env), Host: p.Host,
 	})
 	if !o.NotReady {
 		p.AwaitReady(tb)
@@ -350,8 +374,8 @@ func runCLI(tb testing.TB, at Host, env []string, args ...string) (stdout, stder
 	ctx, cancel := context.WithTimeout(context.Background(), startTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, binary, args...)
-	cmd.Env = append(environment(), env...)
 	cmd.Dir = tb.TempDir()
+	cmd.Env = append(environment(cmd.Dir), env...)
 	var out, errs bytes.Buffer
 	cmd.Stdout = &out
 	cmd.Stderr = &errs

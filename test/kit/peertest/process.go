@@ -39,7 +39,7 @@ func Run(tb testing.TB, c Command) *Process {
 	}
 	p := &Process{name: c.Path, cmd: exec.Command(c.Path, c.Args...), done: make(chan struct{})} //nolint:noctx // killed as a group at the end
 	p.cmd.Dir = c.Dir
-	p.cmd.Env = append(environment(), c.Env...)
+	p.cmd.Env = append(environment(tb.TempDir()), c.Env...)
 	p.cmd.Stdout = &p.out
 	p.cmd.Stderr = &p.out
 	p.cmd.SysProcAttr = attributes()
@@ -78,7 +78,9 @@ func tail(text string) string {
 
 // environment returns this process's environment without srsx settings. To configure every peer in
 // a run, prefix a PROXY_ variable with TEST_, as in TEST_PROXY_RELAY_TICK.
-func environment() []string {
+//
+// A peer without -data-dir keeps its data under state, and not in the user's home. HOME stays, for Go's caches.
+func environment(state string) []string {
 	var env []string
 	for _, e := range os.Environ() {
 		if setting, ok := strings.CutPrefix(e, "TEST_"); ok && strings.HasPrefix(setting, "PROXY_") {
@@ -87,7 +89,8 @@ func environment() []string {
 			env = append(env, e)
 		}
 	}
-	return env
+
+	return append(env, "STATE_DIRECTORY="+state)
 }
 
 // Output returns what the program printed so far.

@@ -2,6 +2,7 @@ package peertest
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"os"
 	"os/exec"
@@ -22,12 +23,15 @@ type Terminal struct {
 	Host Host // nil: this machine
 	Dir  string
 	Env  []string // added to the inherited environment, which excludes srsx settings
+
+	ownDir string // the first Dir; a test may change to the checkout
 }
 
 // NewTerminal returns a desk in a folder of its own.
 func NewTerminal(tb testing.TB, at Host, env ...string) Terminal {
 	tb.Helper()
 	d := Terminal{Host: at, Dir: tb.TempDir(), Env: env}
+	d.ownDir = d.Dir
 	if err := os.Mkdir(filepath.Join(d.Dir, "bin"), 0o700); err != nil {
 		tb.Fatal(err)
 	}
@@ -37,8 +41,14 @@ func NewTerminal(tb testing.TB, at Host, env ...string) Terminal {
 	return d
 }
 
+// state has the default data folders of the peers that are started here.
+func (d Terminal) state() string { return cmp.Or(d.ownDir, d.Dir) + "/state" }
+
+// DataDir returns the default data folder of a peer that is started here.
+func (d Terminal) DataDir(node string) string { return filepath.Join(d.state(), node) }
+
 func (d Terminal) environment() []string {
-	return append(environment(), append(d.Env, "PATH="+filepath.Dir(binary)+string(os.PathListSeparator)+os.Getenv("PATH"))...)
+	return append(environment(d.state()), append(d.Env, "PATH="+filepath.Dir(binary)+string(os.PathListSeparator)+os.Getenv("PATH"))...)
 }
 
 // Shell is like the function [Shell], but runs in d.
@@ -78,5 +88,5 @@ func (d Terminal) Unready(tb testing.TB, node, line string) *Peer {
 		Dir: d.Dir, Host: d.Host,
 		Env: append(d.environment(), "PROXY_NODE="+node, "PROXY_DRAIN_DELAY=0"),
 	})
-	return &Peer{Process: run, Ports: PortsAt(d.Host), Node: node, DataDir: filepath.Join(d.Dir, "srsx-data"), Host: d.Host}
+	return &Peer{Process: run, Ports: PortsAt(d.Host), Node: node, DataDir: d.DataDir(node), Host: d.Host}
 }

@@ -20,7 +20,7 @@ import (
 
 // OwnFindings returns what only this peer knows to be wrong. The doctor of every peer shows it.
 func (c *Checker) OwnFindings() []doctor.Finding {
-	findings := slices.Concat(c.Security(), c.serviceFindings(), c.acmeFindings(), c.foundingFindings(), c.Incidents.findings())
+	findings := slices.Concat(c.Security(), c.serviceFindings(), c.acmeFindings(), c.foundingFindings(), c.refusedPeerFindings(), c.Incidents.findings())
 	for _, text := range c.Configs.Current().Warnings {
 		findings = append(findings, doctor.Warning("configuration", text, "correct the setting, then run srsx reload there or restart the peer"))
 	}

@@ -16,6 +16,7 @@ import (
 	"srsx/cluster/node"
 	clusterpeer "srsx/cluster/peer"
 	clusterport "srsx/cluster/transport/port"
+	"srsx/cmd/srsx/agent/datadir"
 	"srsx/cmd/srsx/agent/identity"
 	"srsx/cmd/srsx/config"
 	"srsx/cmd/srsx/otlp"
@@ -37,9 +38,10 @@ func Check(ctx context.Context, stderr io.Writer, c *config.Config, env config.E
 		}
 	}
 
+	dataErr := checkDataDir(c, env) // first, because it sets c.DataDir
 	host, _ := os.Hostname()
 	errs := []error{
-		checkBindable(ctx, c), checkDataDir(c), checkCertificates(c), checkClusterCertificates(c),
+		checkBindable(ctx, c), dataErr, checkCertificates(c), checkClusterCertificates(c),
 		c.CheckStaticOrigins(c.Node, c.Advertise, host), checkTraces(ctx, env),
 	}
 
@@ -71,9 +73,15 @@ func checkBindable(ctx context.Context, c *config.Config) error {
 	return nil
 }
 
-func checkDataDir(c *config.Config) error {
-	err := checkDataFiles(c)
-	// The default depends on the working directory, which the service may not share with this command.
+func checkDataDir(c *config.Config, env config.Env) error {
+	// The default depends on the user, and the service may run as another. So a default that is in doubt is no error.
+	place, err := datadir.Find(c, env, nil)
+	if err != nil && !c.IsSet("data-dir") {
+		return nil
+	}
+
+	c.DataDir = place.Path
+	err = checkDataFiles(c)
 	if err == nil && c.IsSet("data-dir") {
 		err = checkWritable(c.DataDir)
 	}
