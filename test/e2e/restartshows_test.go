@@ -15,20 +15,21 @@ import (
 	"srsx/test/kit/waittest"
 )
 
-// A peer asks SRS's vhost for HTTP-TS only while the stream is published. The old process must learn that from the new one.
+// A peer asks SRS for FLV in place of HTTP-TS only while the stream is published. The old process must learn that from the new one.
 func TestPullOfTheOldProcessFindsTheNextShowByHTTPTS(t *testing.T) {
 	t.Parallel()
 
 	var hasPull, hasFoundShow atomic.Bool
 	nextShow := make(chan struct{})
 	serve := func(w http.ResponseWriter, r *http.Request) bool {
+		if r.URL.Path == "/live/room.flv" {
+			hasFoundShow.Store(true)
+		}
 		if r.URL.Path != "/live/room.ts" {
 			return false
 		}
 
-		if r.Host == "ts.srsx" {
-			hasFoundShow.Store(true)
-		} else if hasPull.Swap(true) {
+		if hasPull.Swap(true) {
 			http.NotFound(w, r)
 			return true
 		}
@@ -60,5 +61,5 @@ func TestPullOfTheOldProcessFindsTheNextShowByHTTPTS(t *testing.T) {
 	awaitPublishing(t, []*encoder{startEncoder(t, live(p.RTMP), "room")})
 	close(nextShow)
 
-	waittest.Eventually(t, "the old process asks the vhost for HTTP-TS", hasFoundShow.Load)
+	waittest.Eventually(t, "the old process asks for FLV", hasFoundShow.Load)
 }

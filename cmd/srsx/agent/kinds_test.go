@@ -44,13 +44,16 @@ func TestTcURLPortLetsTheTranscoderFindItsOrigin(t *testing.T) {
 
 func TestAMissingFormatNamesItsSetting(t *testing.T) {
 	t.Parallel()
-	var hasTSVHost atomic.Bool
+	var hasFLV atomic.Bool
 	p := agenttest.Start(t, agenttest.Options{})
 	p.StartOrigin(t, origintest.Config{Script: origintest.Script{HTTP: func(w http.ResponseWriter, r *http.Request) bool {
-		servesTS := hasTSVHost.Load() && r.Host == "ts.srsx"
-		if !servesTS {
+		isServed := hasFLV.Load() && strings.HasSuffix(r.URL.Path, ".flv")
+		if !isServed {
 			http.NotFound(w, r)
+			return true
 		}
+
+		_ = http.NewResponseController(w).Flush() // a live body has no length
 		return true
 	}}})
 	p.Publish(t, "cam")
@@ -75,11 +78,11 @@ func TestAMissingFormatNamesItsSetting(t *testing.T) {
 	if got := get("/live/cam.ts"); !strings.HasPrefix(got, "404") || !strings.Contains(got, "http_remux") || !doctorNamesIt() {
 		t.Errorf("a live stream: %s; want the setting, also from doctor", got)
 	}
-	hasTSVHost.Store(true)
+	hasFLV.Store(true)
 	if got := get("/live/cam.ts"); !strings.HasPrefix(got, "200") || doctorNamesIt() {
-		t.Errorf("with the vhost for TS: %s; want the stream, and no more advice", got)
+		t.Errorf("with FLV: %s; want the stream, and no more advice", got)
 	}
 	if got := get("/live/other.ts"); !strings.HasPrefix(got, "404") {
-		t.Errorf("a stream that does not exist: %s; want 404, since that vhost would wait for it", got)
+		t.Errorf("a stream that does not exist: %s; want 404, since SRS would wait for it by FLV", got)
 	}
 }

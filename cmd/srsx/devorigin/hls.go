@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"srsx/proxy/edge"
+	"srsx/proxy/media/remux"
 )
 
 const (
@@ -78,7 +79,7 @@ func (s *segmenter) window() []segment {
 
 // cutter starts each segment at a random access point.
 type cutter struct {
-	mux   muxer
+	mux   remux.Muxer
 	open  segment
 	began uint32 // ms: timestamp of its first message
 	done  func(segment)
@@ -93,7 +94,7 @@ func (c *cutter) write(m edge.Message) {
 	length := time.Duration(int32(m.Timestamp-c.began)) * time.Millisecond
 	back := length < 0 // the publisher's clock was reset
 	due := len(c.open.body) == 0 || back || length >= segmentTime
-	canCut := due && c.mux.isRandomAccess(m)
+	canCut := due && c.mux.IsRandomAccess(m)
 	if canCut || len(c.open.body) > maxSegment {
 		if len(c.open.body) > 0 {
 			c.open.length = length
@@ -103,10 +104,10 @@ func (c *cutter) write(m edge.Message) {
 			c.done(c.open)
 			c.open.number++
 		}
-		c.open.body = c.mux.tables()
+		c.open.body = c.mux.AppendTables(nil)
 		c.began = m.Timestamp
 	}
-	if added := c.mux.append(c.open.body, m); len(c.open.body) > 0 {
+	if added := c.mux.Append(c.open.body, m); len(c.open.body) > 0 {
 		c.open.body = added
 	}
 }

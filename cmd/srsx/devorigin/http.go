@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"srsx/proxy/edge"
+	"srsx/proxy/media/remux"
 )
 
 // ServeHTTP serves FLV, TS and HLS.
@@ -22,7 +23,7 @@ func (o *Origin) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		o.serveLive(w, r, name, edge.FLV{}.Header, edge.FLV{}.Append)
 	case ext == ".ts" && published:
 		w.Header().Set("Content-Type", "video/MP2T")
-		o.serveLive(w, r, name, nil, new(muxer).append)
+		o.serveLive(w, r, name, nil, new(remux.Muxer).Append)
 	case ext == ".m3u8" && published:
 		o.servePlaylist(w, r, name)
 	case ext == ".ts":

@@ -212,46 +212,6 @@ func TestSegmentsAreBounded(t *testing.T) {
 	}
 }
 
-func TestMuxerSkipsUnknownAndTruncatedMessages(t *testing.T) {
-	t.Parallel()
-	mux := new(muxer)
-	for _, m := range []edge.Message{
-		{Type: 9},
-		{Type: 8},
-		{Type: 18, Data: []byte("x")},
-		{Type: 9, Data: []byte{0x17}},
-		{Type: 9, Data: []byte{0x90, 'h', 'v', 'c', '1', 0}},
-		{Type: 9, Data: []byte{0x12, 0, 0, 0, 0, 1, 2}},
-		{Type: 9, Data: []byte{0x17, 1, 0, 0, 0, 0, 0, 0, 1, 0x65}}, // before any header
-		{Type: 9, Data: []byte{0x17, 0, 0, 0, 0}},
-		{Type: 9, Data: []byte{0x17, 0, 0, 0, 0, 1, 66, 0, 30, 0xff, 0xff, 0xff, 0xff}},
-		{Type: 8, Data: []byte{0xaf, 0, 0xff, 0xff}},
-		{Type: 8, Data: []byte{0x2f, 1, 2, 3}},
-	} {
-		if out := mux.append(nil, m); len(out) != 0 {
-			t.Errorf("% x became %d bytes", m.Data, len(out))
-		}
-	}
-}
-
-func FuzzMuxer(f *testing.F) {
-	for _, tag := range mediatest.NewPattern("s").Head() {
-		f.Add(tag.Type, tag.Data, []byte{0x17, 1, 0, 0, 0, 0, 0, 0, 2, 0x65, 1})
-	}
-	f.Add(uint8(9), []byte{0x17, 0, 0, 0, 0, 1, 66, 0, 30, 0xff, 0xe1, 0xff, 0xff}, []byte{0x27, 1, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff})
-	f.Add(uint8(9), []byte{0x17, 0, 0, 0, 0, 1, 66, 0, 30, 0xff, 0xe1, 0, 0, 1, 0, 0}, []byte{0x17, 1, 0, 0, 0, 0, 0, 0, 2, 0x65, 1}) // empty sets
-	f.Add(uint8(8), []byte{0xaf, 0, 0x12, 0x10}, []byte{0xaf, 1, 0})
-	f.Fuzz(func(t *testing.T, kind uint8, head, data []byte) {
-		mux := new(muxer)
-		_ = mux.append(nil, edge.Message{Type: kind, Data: head})
-		mux.isRandomAccess(edge.Message{Type: kind, Data: data})
-		out := mux.append(mux.tables(), edge.Message{Type: kind, Timestamp: 0xffffffff, Data: data})
-		if len(out)%packet != 0 {
-			t.Fatalf("%d bytes are no whole number of packets", len(out))
-		}
-	})
-}
-
 func FuzzFLV(f *testing.F) {
 	f.Add(clip[:2000])
 	f.Add(append(edge.FLV{}.Header(edge.Audio|edge.Video), edge.FLV{}.Append(nil, edge.Message{Type: 9, Timestamp: 0x01020304, Data: []byte("x")})...))

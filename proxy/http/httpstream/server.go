@@ -128,7 +128,7 @@ func NewServer(c Config) *Server {
 	s.cors = http1.NewCORS(s.client, c.Finder)
 	s.live = &live.Server{
 		Opener: c.Opener, VHosts: c.VHosts, Client: s.client, CORS: s.cors,
-		Engine: c.Engine, Edges: c.Edges, Adviser: c.Adviser, TSHost: live.NewTSHost(c.Shows), WriteTimeout: c.WriteTimeout,
+		Engine: c.Engine, Edges: c.Edges, Adviser: c.Adviser, WriteTimeout: c.WriteTimeout,
 	}
 	s.HLS = hls.NewServer(hls.Config{
 		Streams: &route.Streams{Finder: c.Finder, VHosts: c.VHosts, HintKey: c.HintKey, Guarded: c.Guarded, Shows: c.Shows, Namesakes: c.Namesakes},
@@ -147,7 +147,7 @@ func NewServer(c Config) *Server {
 
 // NewSource returns the source from which an edge pulls HTTP-TS.
 func NewSource(c Config) edge.Source {
-	return live.Source{Client: newClient(c), Adviser: c.Adviser, TSHost: live.NewTSHost(c.Shows)}
+	return live.Source{Client: newClient(c), Adviser: c.Adviser}
 }
 
 func newClient(c Config) *http1.Client {

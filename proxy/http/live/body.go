@@ -1,11 +1,13 @@
 package live
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"sync"
 
 	"srsx/proxy/media/flv"
+	"srsx/proxy/media/remux"
 	"srsx/proxy/transport/http1"
 )
 
@@ -15,6 +17,7 @@ type body struct {
 	chunks   http1.Dechunker
 	splitter splitter     // nil: the bytes pass as they come, and no other body can follow
 	flv      flv.Splitter // what splitter points to in an FLV body
+	remux    *remux.Body  // nil unless the origin sends FLV for a player of MPEG-TS
 	buffer   *[]byte      // headroom, then the data that is held; may be nil
 }
 
@@ -34,8 +37,19 @@ func (d *body) add(b []byte) (err error) {
 	for len(b) > 0 && err == nil {
 		var data []byte
 		data, b, err = d.unframe(b)
-		*d.buffer = append(*d.buffer, data...)
+		err = cmp.Or(d.hold(data), err)
 	}
+	return err
+}
+
+func (d *body) hold(data []byte) (err error) {
+	if d.remux == nil {
+		*d.buffer = append(*d.buffer, data...)
+		return nil
+	}
+
+	*d.buffer, err = d.remux.Append(*d.buffer, data)
+
 	return err
 }
 

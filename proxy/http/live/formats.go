@@ -19,7 +19,6 @@ var errNoFLV = proxy.Refusal{
 // wanted is a stream in one format. A request that is repeated has no ext.
 type wanted struct {
 	adviser *advice.Adviser // may be nil
-	tsHost  *TSHost
 	stream  lb.Stream
 	ext     string
 }
@@ -28,10 +27,10 @@ func (b wanted) format() kind.Format {
 	return map[string]kind.Format{".flv": kind.FLV, ".ts": kind.TS}[b.ext]
 }
 
-// request asks the session's origin for the body. If the origin has the stream but not this format, it
-// tries the origin's host for HTTP-TS, and then returns a refusal that names the missing setting.
+// request asks the session's origin for the body. If the origin has the stream but no HTTP-TS, it changes
+// request to FLV; see [wanted.isRemuxed]. If it lacks the format, the refusal names the missing setting.
 func (b wanted) request(ctx context.Context, client *http1.Client, session proxy.Session, request *http1.OriginRequest) (*http1.Response, error) {
-	response, err := b.tsHost.request(ctx, client, session, b.stream, request)
+	response, err := client.Stream(ctx, session, request)
 	if err != nil || b.format() == "" {
 		return response, err
 	}
@@ -42,13 +41,16 @@ func (b wanted) request(ctx context.Context, client *http1.Client, session proxy
 		return nil, errNoFLV
 	}
 
-	if response.Status == http.StatusNotFound && b.format() == kind.TS {
-		if host := b.adviser.TSHost(ctx, session.Origin(), b.stream); host != "" {
-			response.Close()
-			request.SetHost(host)
-			response, err = b.tsHost.request(ctx, client, session, b.stream, request)
-		}
+	lacksTS := response.Status == http.StatusNotFound && b.format() == kind.TS
+	if lacksTS && b.adviser.HasFLVForTS(ctx, session.Origin(), b.stream) && request.ChangeExtension(".ts", ".flv") {
+		response.Close()
+		response, err = client.Stream(ctx, session, request)
 	}
+
+	if err == nil && b.isRemuxed(request) {
+		err = relabel(response)
+	}
+
 	switch {
 	case err != nil:
 	case response.Status == http.StatusOK:

@@ -10,8 +10,8 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/media/remux"
 	"srsx/proxy/media/splice"
-	"srsx/proxy/origin/kind"
 	"srsx/proxy/session/failover"
 	"srsx/proxy/session/follow"
 	"srsx/proxy/transport/http1"
@@ -45,14 +45,7 @@ func (v *viewer) Open(ctx context.Context, origin lb.Origin, u follow.Upstream) 
 		return nil, errOpaque
 	}
 
-	request := http1.Repeat(v.request)
-	b := wanted{tsHost: v.server.TSHost}
-	if v.atTSHost != nil {
-		request.Host = kind.SRSHostForTS // as in its text
-		b.stream = *v.atTSHost
-	}
-
-	response, err := openStream(ctx, v.server.Client, follow.At(v.session, origin), request, b)
+	response, err := openStream(ctx, v.server.Client, follow.At(v.session, origin), http1.Repeat(v.request), wanted{})
 	if err != nil {
 		return nil, err
 	}
@@ -61,7 +54,7 @@ func (v *viewer) Open(ctx context.Context, origin lb.Origin, u follow.Upstream) 
 		return nil, refusalIn(response)
 	}
 	l := &leg{viewer: v, origin: origin.ID, upstream: u, ahead: bytes.Clone(response.Buffered())}
-	l.begin(v.ext, response)
+	l.begin(v, response)
 	l.attach(response.Detach())
 	return l, nil
 }
@@ -89,9 +82,13 @@ func (v *viewer) KeepWaiting() (keep bool) {
 }
 
 // begin prepares for the body of a response.
-func (l *leg) begin(ext string, response *http1.Response) {
+func (l *leg) begin(v *viewer, response *http1.Response) {
 	l.chunked = response.Chunked
-	l.splitAs(ext)
+	l.splitAs(v.ext)
+
+	if v.isRemuxed {
+		l.remux = new(remux.Body)
+	}
 }
 
 // attach hands the connection to the engine, which does not read it yet.

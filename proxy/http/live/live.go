@@ -29,7 +29,6 @@ type Server struct {
 	Edges        map[string]*edge.Edge // by extension; other streams are relayed
 	WriteTimeout time.Duration
 	Adviser      *advice.Adviser // optional
-	TSHost       *TSHost
 	// CheckFile decides on the viewer of a stream, if the origin answers with a file of that name.
 	CheckFile func(*http1.Request, *proxy.Permit) error
 	// RouteFile takes over a request for a shared stream that upstream answers with a file.
@@ -73,7 +72,7 @@ func (s *Server) Serve(w *http1.Writer, r *http1.Request, originQuery string) {
 	if request.Shared {
 		err = s.serveShared(w, r, session, target)
 	} else {
-		err = s.serveRelayed(w, r, session, originQuery, wanted{s.Adviser, s.TSHost, target.Stream, target.Ext})
+		err = s.serveRelayed(w, r, session, originQuery, wanted{s.Adviser, target.Stream, target.Ext})
 	}
 	switch {
 	case errors.Is(err, errFile) && !isWebSocket(r.Request):

@@ -6,7 +6,6 @@ import (
 	"net/http"
 
 	"srsx/proxy"
-	"srsx/proxy/origin/kind"
 	"srsx/proxy/session/follow"
 	"srsx/proxy/transport/freeze"
 	"srsx/proxy/transport/hop"
@@ -38,11 +37,7 @@ func (s *Server) serveRelayed(w *http1.Writer, r *http1.Request, session proxy.S
 		w.RelayError(response)
 		session.End(http1.StatusError(response.Status))
 	case isEndless(response) && r.Method == http.MethodGet:
-		v := &viewer{server: s, session: session, request: request.Encoded(), ext: b.ext}
-		if request.Host == kind.SRSHostForTS {
-			v.atTSHost = new(b.stream)
-		}
-
+		v := &viewer{server: s, session: session, request: request.Encoded(), ext: b.ext, isRemuxed: b.isRemuxed(request)}
 		v.out.chunked = response.Chunked && r.ProtoAtLeast(1, 1)
 		w.Header = response.AppendHeader(w.Header)
 		bodyErr := v.sendHead(w, response)

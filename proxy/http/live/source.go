@@ -22,7 +22,6 @@ import (
 type Source struct {
 	Client  *http1.Client
 	Adviser *advice.Adviser // optional
-	TSHost  *TSHost
 }
 
 // Open implements [edge.Source].
@@ -31,9 +30,10 @@ func (s Source) Open(ctx context.Context, session proxy.Session, ask edge.Reques
 	path := "/" + ask.Upstream.App + "/" + ask.Upstream.Name + ".ts"
 	request := s.Client.Pull(ask.Upstream, &url.URL{Path: identify.Unescape(path), RawPath: path}, ask.Query, ask.Hops)
 	for try := 1; ; try++ {
-		response, err := openStream(ctx, s.Client, session, request, wanted{s.Adviser, s.TSHost, ask.Stream, ".ts"})
+		b := wanted{s.Adviser, ask.Stream, ".ts"}
+		response, err := openStream(ctx, s.Client, session, request, b)
 		if err == nil {
-			return newFeed(response)
+			return newFeed(response, b.isRemuxed(request))
 		}
 		if !http1.IsOriginFailure(err) || ctx.Err() != nil || try == maxTries {
 			return nil, err
@@ -55,10 +55,13 @@ type feed struct {
 // errFile means that a name such as cam-7.ts is a segment's. An edge cannot tell before it has seen the playlist.
 var errFile = fmt.Errorf("%w: it is a file, and no live stream", lb.ErrNotFound)
 
-func newFeed(response *http1.Response) (edge.Feed, error) {
+func newFeed(response *http1.Response, isRemuxed bool) (edge.Feed, error) {
 	if response.Status == http.StatusOK && response.Length > 0 {
 		response.Close()
 		return nil, errFile
+	}
+	if response.Status == http.StatusOK && isRemuxed {
+		return &feed{response, splice.NewTSReader(&remuxReader{flv: response})}, nil
 	}
 	if response.Status == http.StatusOK {
 		return &feed{response, splice.NewTSReader(response)}, nil

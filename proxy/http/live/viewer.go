@@ -10,7 +10,6 @@ import (
 	"syscall"
 	"time"
 
-	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/panics"
 	"srsx/proxy/session/failover"
@@ -23,12 +22,12 @@ import (
 // viewer relays a live body to one player, on the engine's sockets. It is the [follow.Protocol] of its
 // session.
 type viewer struct {
-	server   *Server
-	request  string // see [http1.Repeat]
-	ext      string
-	atTSHost *lb.Stream    // what the request asks of that host; nil: it goes to the player's own
-	release  func()        // frees the player's place at the listener
-	session  proxy.Session // next to mu, since each frame needs both
+	server    *Server
+	request   string // see [http1.Repeat]
+	ext       string
+	isRemuxed bool          // the request asks for FLV, and the player gets MPEG-TS
+	release   func()        // frees the player's place at the listener
+	session   proxy.Session // next to mu, since each frame needs both
 
 	mu       sync.Mutex // guards what follows; the methods need it unless they take it
 	client   relay.Socket
@@ -59,7 +58,7 @@ func (v *viewer) locked(f func()) {
 // sendHead answers the player before the engine has its socket, since the session may be over already.
 // Media that came with the origin's head shares the write. The error is that of [output.forward].
 func (v *viewer) sendHead(w *http1.Writer, response *http1.Response) error {
-	v.first.begin(v.ext, response)
+	v.first.begin(v, response)
 	v.out.write = func(b []byte) {
 		v.session.Count(0, int64(len(b)))
 		_, _ = w.Write(b) // only buffers so few bytes

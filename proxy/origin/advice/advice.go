@@ -72,13 +72,10 @@ func (a *Adviser) dialectFor(ctx context.Context, o lb.Origin, stream lb.Stream)
 	return a.profiles.Await(ctx, o).Dialect
 }
 
-// TSHost returns the [kind.Dialect.TSHost] for a stream, or "". That host waits for any name, and it has
-// the streams of the default vhost only.
-func (a *Adviser) TSHost(ctx context.Context, o lb.Origin, stream lb.Stream) string {
-	if stream.VHost != lb.DefaultVHost {
-		return ""
-	}
-	return a.dialectFor(ctx, o, stream).TSHost
+// HasFLVForTS reports whether a stream of the default vhost is live at an origin with [kind.Dialect.FLVOrTS].
+// Such an origin waits for any name by FLV, also for that of a missing segment.
+func (a *Adviser) HasFLVForTS(ctx context.Context, o lb.Origin, stream lb.Stream) bool {
+	return stream.VHost == lb.DefaultVHost && a.dialectFor(ctx, o, stream).FLVOrTS
 }
 
 // LacksFLV reports whether an origin's product has no HTTP-FLV, whatever its settings.

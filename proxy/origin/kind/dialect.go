@@ -70,8 +70,8 @@ type Dialect struct {
 	KeepsOrphans bool
 	// AnswersEarly means that an RTMP publisher gets NetStream.Publish.Start before its password is checked.
 	AnswersEarly bool
-	// TSHost, if not empty, is the Host at which the origin may serve the default vhost as HTTP-TS.
-	TSHost string
+	// FLVOrTS means that the origin serves either HTTP-FLV or HTTP-TS, so a peer makes the second from the first.
+	FLVOrTS bool
 	// SettingFor names the setting that the origin needs for a format, or returns "". It may be nil.
 	SettingFor func(Format) string
 }
@@ -169,6 +169,6 @@ func (f Fleet) Features() []string {
 	return features
 }
 
-// SRSHostForTS is the [Dialect.TSHost] of SRS, a vhost in docs/deploy/srs.conf. A vhost has one mount, so it serves either
-// FLV or TS.
+// SRSHostForTS is a vhost in the srs.conf that srsx shipped up to 0.7.0. No client may reach it, because it keeps
+// the end of an earlier show.
 const SRSHostForTS = "ts.srsx"

@@ -10,7 +10,7 @@ import (
 )
 
 func TestUnionDropsNoField(t *testing.T) {
-	ofOneOrigin := []string{"Playlists", "WHIP", "WHEP", "TSHost", "SettingFor"}
+	ofOneOrigin := []string{"Playlists", "WHIP", "WHEP", "SettingFor"}
 
 	var fill func(name string, v reflect.Value)
 	fill = func(name string, v reflect.Value) {

@@ -10,7 +10,7 @@ func settingFor(format kind.Format) string {
 	case kind.HLS:
 		return "srs.conf needs hls { enabled on; } with hls_path at the dir of http_server, and the stream needs regular key frames"
 	case kind.TS:
-		return "srs.conf needs http_remux with mount [vhost]/[app]/[stream].ts, or beside FLV the vhost " + kind.SRSHostForTS + " of srsx's own srs.conf"
+		return "srs.conf needs http_remux { enabled on; mount [vhost]/[app]/[stream].ts; }, or .flv in the default vhost"
 	case kind.WebRTC:
 		return "srs.conf needs rtc { enabled on; rtmp_to_rtc on; }, unless its on_play hook or the offer's codecs are the cause"
 	default:

@@ -75,7 +75,7 @@ func runOf(ctx context.Context, c kind.Client) (service, pid string) {
 // Dialect implements [kind.Kind].
 func (Kind) Dialect(id kind.Identity) kind.Dialect {
 	d := kind.Dialect{
-		TSHost: kind.SRSHostForTS, SettingFor: settingFor, NoG711: true, NeedsCleanStart: true,
+		FLVOrTS: true, SettingFor: settingFor, NoG711: true, NeedsCleanStart: true,
 		NoLogins: true, ReportsPublishers: true, HTTPPages: true, KeepsOrphans: true,
 		RTMP: kind.RTMPHabits{StartsAtOnce: true, HoldsPlayers: true, Redirects: true, GuessesH264: true},
 	}

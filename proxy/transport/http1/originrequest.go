@@ -22,7 +22,7 @@ import (
 var errUnsafeRequest = errors.New("encode request to origin: control character in its target or header")
 
 // OriginRequest is a request to an origin, without a body. It can be sent again once its response is
-// closed. After the first time, change it only by Timeout, Origin and SetHost.
+// closed. After the first time, change it only by Timeout, Origin and ChangeExtension.
 type OriginRequest struct {
 	Method string   // default GET
 	URL    *url.URL // path and query
@@ -157,10 +157,22 @@ func hostField(host string) (string, error) {
 	return host, nil
 }
 
-// SetHost changes the Host of a request that may have been sent before.
-func (r *OriginRequest) SetHost(host string) {
-	r.Host = host
+// ChangeExtension changes the end of the path of a request that may have been sent before. It returns false, and
+// changes nothing, unless the path is written with the extension from.
+func (r *OriginRequest) ChangeExtension(from, to string) bool {
+	written, _, _ := strings.Cut(r.URL.RequestURI(), "?")
+	if !strings.HasSuffix(written, from) {
+		return false
+	}
+
+	for _, form := range []*string{&r.URL.Path, &r.URL.RawPath, &r.URL.Opaque} {
+		if stem, hasExtension := strings.CutSuffix(*form, from); hasExtension {
+			*form = stem + to
+		}
+	}
 	r.wire = nil
+
+	return true
 }
 
 // Encoded returns the request as [Client.Stream] has last sent it, which takes far less memory.
