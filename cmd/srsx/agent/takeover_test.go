@@ -329,30 +329,6 @@ func TestDoctorSaysWhatAnOriginCanNoLongerDo(t *testing.T) {
 	agenttest.RequireOneLine(t, "-check", code, command.ExitOK, errs, "no ports", "rtmp: 1935")
 }
 
-func TestDoctorNamesPortsPastThePeerOnceAStreamIsGuarded(t *testing.T) {
-	t.Parallel()
-
-	api := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		_, _ = io.WriteString(w, `{"rtsp": true, "rtspAddress": "127.0.0.1:8554", "moq": true, "moqQUICAddress": ":8893", "playbackAddress": ":9996"}`)
-	}))
-	t.Cleanup(api.Close)
-
-	p := agenttest.Start(t, agenttest.Options{Config: fmt.Sprintf("origins: [{id: a, kind: mediamtx, rtmp: %q, api: %[1]q}]", api.Listener.Addr())})
-	namesPort := func() bool {
-		var answer struct{ Findings []doctor.Finding }
-		p.Get(t, "/api/v1/doctor", &answer)
-
-		return strings.Contains(fmt.Sprint(answer), "serves Media over QUIC at :8893;")
-	}
-
-	if namesPort() {
-		t.Error("doctor names the port without a guard")
-	}
-
-	p.Run("key", "create", "live/cam", "-play")
-	waittest.Eventually(t, "doctor names the port", namesPort)
-}
-
 func TestOnlyTheChosenListenersBelieveAProxy(t *testing.T) {
 	t.Parallel()
 

@@ -86,6 +86,8 @@ type Config struct {
 
 	ServeAlone     bool          `flag:"serve-alone" env:"PROXY_SERVE_ALONE" default:"false" help:"without a majority, or without Redis, still serve this peer's encoders and their viewers, but begin no guarded show; for two hosts; set it on all peers"`
 	ReadyGrace     time.Duration `flag:"ready-grace" env:"PROXY_READY_GRACE" default:"15s" help:"time without a majority, or without Redis, before /readyz fails; 0: never"`
+	PrivateOrigins bool          `flag:"private-origins" env:"PROXY_PRIVATE_ORIGINS" default:"false" reload:"true" help:"say that a firewall of your own lets only the peers reach the origins, which srsx doctor cannot test"`
+
 	OriginTTL      time.Duration `flag:"origin-ttl" env:"PROXY_ORIGIN_SERVER_TTL" default:"30s" as:"timeout" help:"time without a heartbeat before an origin is probed; it is down if the probe fails"`
 	PlaceTimeout   time.Duration `flag:"place-timeout" env:"PROXY_PLACE_TIMEOUT" default:"5s" as:"timeout" help:"how long a stream waits for an origin, when it is new or has lost its own"`
 	PublisherGrace time.Duration `flag:"publisher-grace" env:"PROXY_PUBLISHER_GRACE" default:"5s" help:"how long players wait for an encoder that has lost its connection; 0: not at all"`

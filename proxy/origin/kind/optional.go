@@ -12,8 +12,12 @@ import (
 type WithSidePorts interface {
 	// SidePorts returns those that are on, or none if the origin does not tell.
 	SidePorts(ctx context.Context, c Client) []SidePort
-	// SettingsFile is the usual name of the file that turns them off.
-	SettingsFile() string
+}
+
+// WithOwnGuard is a [Kind] whose ports may answer a stranger, and still give it no stream.
+type WithOwnGuard interface {
+	// RefusesStrangers returns false unless the origin shows that each client needs a password or a listed address.
+	RefusesStrangers(ctx context.Context, c Client) bool
 }
 
 // SidePort is a service of an origin that gives out media, and that no peer stands in front of.

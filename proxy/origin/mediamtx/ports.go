@@ -48,9 +48,6 @@ func SidePorts(setting func(key string) string) (ports []kind.SidePort) {
 	return ports
 }
 
-// SettingsFile implements [kind.WithSidePorts].
-func (Kind) SettingsFile() string { return "mediamtx.yml" }
-
 // SidePorts implements [kind.WithSidePorts]. It needs the Control API.
 func (Kind) SidePorts(ctx context.Context, c kind.Client) []kind.SidePort {
 	var settings map[string]any

@@ -18,6 +18,9 @@ type Kind struct {
 // Name implements [kind.Kind].
 func (Kind) Name() string { return "srsx" }
 
+// RefusesStrangers implements [kind.WithOwnGuard]. A peer is meant to be public, and its own doctor looks at its origins.
+func (Kind) RefusesStrangers(context.Context, kind.Client) bool { return true }
+
 // Identify implements [kind.Kind]. All peers give the same server id, so the identity has none.
 func (Kind) Identify(_ context.Context, _ kind.Client, g kind.Greeting) (kind.Identity, bool) {
 	var answer struct {

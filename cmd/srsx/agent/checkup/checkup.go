@@ -53,7 +53,7 @@ func (c *Checker) Diagnose(ctx context.Context) []doctor.Finding {
 	findings = append(findings, edgeFindings(c.Edges(ctx), c.Configs.Current())...)
 	findings = append(findings, c.namesakeFindings(ctx)...)
 	findings = append(findings, c.originFindings()...)
-	findings = append(findings, c.sidePortFindings(ctx)...)
+	findings = append(findings, c.openOriginFindings(ctx)...)
 	if c.Backend.Fleet != nil {
 		findings = append(findings, c.Backend.Fleet.Findings()...)
 	}

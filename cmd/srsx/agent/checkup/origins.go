@@ -90,7 +90,7 @@ func hostOnlyOrigins(members []admin.Member, origins []lb.OriginStatus) (finding
 		if addr, _ := hostnet.Bound(endpoint); hostnet.IsHostOnly(addr) {
 			findings = append(findings, doctor.Warning("address of "+o.Name(),
 				endpoint+" leads to another server at each host, so viewers may not find their stream",
-				"let the origin listen on an address that all peers reach, and set that under origins in the configuration file"))
+				"let the origin listen for all peers, behind the firewall of docs/guides/origins.md, and correct its entry under origins if it has one"))
 		}
 	}
 
