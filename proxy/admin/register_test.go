@@ -192,6 +192,7 @@ func TestOriginAddressRules(t *testing.T) {
 		{"own address as others know it", "x", "10.9.9.9", "11935", "own listener"},
 		{"own name from the configuration", "loop", "10.0.0.5", "11935", "own listener"},
 		{"localhost from the configuration", "local", "10.0.0.5", "12025", "own listener"},
+		{"only the loopback of another host", "x", "10.0.0.5", "127.0.0.1:1935", "only on loopback"},
 		{"another port of this host", "y", "127.0.0.1", "1935", ""},
 	} {
 		body := fmt.Sprintf(`{"ip":%q,"server":%q,"service":"s","pid":"1","rtmp":[%q]}`, test.ip, test.server, test.rtmp)

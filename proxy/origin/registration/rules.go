@@ -145,7 +145,26 @@ func (o Rules) admit(origin lb.Origin, caller Caller, own string) error {
 			return err
 		}
 	}
-	return WithRemedy(o.CheckNotSelf(origin), "give the origin other ports than this peer has")
+
+	if err := o.CheckNotSelf(origin); err != nil {
+		return WithRemedy(err, "give the origin other ports than this peer has")
+	}
+
+	if !caller.Local && listensOnlyOnLoopback(origin, own) {
+		return WithRemedy(refuse(http.StatusForbidden, "it listens only on loopback, and runs on another host than this peer"),
+			"let it listen for the peers, behind the firewall of docs/guides/origins.md")
+	}
+
+	return nil
+}
+
+// listensOnlyOnLoopback reports whether an origin has the ports of the shipped srs.conf, which lead to another server at
+// any other host. own is its configured address, or "".
+func listensOnlyOnLoopback(origin lb.Origin, own string) bool {
+	return !slices.ContainsFunc(endpointsOf(origin), func(e hostPort) bool {
+		addr, _ := netip.ParseAddr(e.host)
+		return !addr.IsLoopback() || e.host == own
+	})
 }
 
 func (o Rules) admitHost(field, host string, caller Caller, own string) error {
