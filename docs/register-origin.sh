@@ -3,10 +3,12 @@
 # this host. Nothing is sent while the process is not there, so that srsx sees
 # it die; a restarted process is a new run, whose streams are placed again.
 #
-#   PROCESS=nginx IP=10.0.0.5 RTMP=1935 HTTP=8080 PEER=http://10.0.0.1:12025 sh register-origin.sh
+#   PROCESS=nginx IP=10.0.0.5 RTMP=1935 HTTP=8080 PEER=http://10.0.0.1:12025 TOKEN=... sh register-origin.sh
+#
+# Whoever reaches that server can play and publish without a key, so first load origin.nft on this host.
 set -eu
 : "${PEER:=http://127.0.0.1:12025}" # any peer's system API
-: "${TOKEN:=}"                      # -register-token of the peer, if it has one
+: "${TOKEN:=}"                      # -register-token of the peer; not needed on its own host
 : "${ID:=$(hostname)}"              # server id: unique among the origins, kept for ever
 : "${PROCESS:?name of the process, such as nginx}"
 : "${IP:?address at which peers reach this host}"

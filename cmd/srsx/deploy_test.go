@@ -110,6 +110,72 @@ func TestContainerArgumentsAreValid(t *testing.T) {
 	}
 }
 
+// listenersOfSRS returns the value of each listen in the shipped srs.conf.
+func listenersOfSRS(t *testing.T) (listeners []string) {
+	t.Helper()
+
+	conf := withoutComments(readDoc(t, "deploy/srs.conf"))
+	for _, match := range regexp.MustCompile(`\blisten\s+([^;]*);`).FindAllStringSubmatch(conf, -1) {
+		listeners = append(listeners, match[1])
+	}
+
+	servers := regexp.MustCompile(`\b(\w+_server|http_api|exporter|stream_caster)\s*\{`).FindAllString(conf, -1)
+	if len(listeners) != len(servers)+1 { // RTMP has no block
+		t.Fatalf("srs.conf has %q for RTMP and %q; a server without listen takes all addresses", listeners, servers)
+	}
+
+	return listeners
+}
+
+func TestShippedSRSListensOnLoopbackAndTheFirewallHasItsPorts(t *testing.T) {
+	t.Parallel()
+
+	guarded := regexp.MustCompile(`define ports = \{ (.*) \}`).FindStringSubmatch(readDoc(t, "deploy/origin.nft"))[1]
+	for _, listener := range listenersOfSRS(t) {
+		port, isLoopback := strings.CutPrefix(listener, "127.0.0.1:")
+		if !isLoopback || !slices.Contains(strings.Split(guarded, ", "), port) {
+			t.Errorf("srs.conf listens at %s; want loopback, and a port of origin.nft: %s", listener, guarded)
+		}
+	}
+
+	if strings.Contains(withoutComments(readDoc(t, "deploy/srs.conf")), "cluster") {
+		t.Error("srs.conf has an edge, with which SRS 8 does not start")
+	}
+}
+
+func TestComposeLetsOnlyThePeersReachSRS(t *testing.T) {
+	t.Parallel()
+
+	var compose struct {
+		Services map[string]struct {
+			Networks, Ports []string
+			Environment     map[string]string
+		}
+		Networks map[string]struct{ Internal bool }
+	}
+	if err := yaml.Unmarshal([]byte(readDoc(t, "deploy/docker-compose.yaml")), &compose); err != nil {
+		t.Fatal(err)
+	}
+
+	srs := compose.Services["srs"]
+	if len(srs.Ports) > 0 || len(srs.Networks) != 1 || !compose.Networks[srs.Networks[0]].Internal {
+		t.Fatalf("SRS has the ports %q and the networks %q; want only an internal network", srs.Ports, srs.Networks)
+	}
+
+	for name, service := range compose.Services {
+		if !slices.Contains(service.Networks, srs.Networks[0]) {
+			t.Errorf("%s cannot reach SRS", name)
+		}
+	}
+
+	opened := slices.Collect(maps.Values(srs.Environment))
+	for _, listener := range listenersOfSRS(t) {
+		if !slices.Contains(opened, strings.TrimPrefix(listener, "127.0.0.1:")) {
+			t.Errorf("no variable moves %s to the container's address", listener)
+		}
+	}
+}
+
 func withoutComments(text string) string { return regexp.MustCompile(`#.*`).ReplaceAllString(text, "") }
 
 // The sample is valid as it is installed, and with its lines in use.

@@ -2,3 +2,4 @@
 origins:
   - {id: srs, address: srs, rtmp: ["1935"], http: ["8080"], api: ["1985"], srt: ["10080"], rtc: ["8000"]}
 origin-max-connections: 1000 # as in srs.conf
+private-origins: true # only the peers share a network with them

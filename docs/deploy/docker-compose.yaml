@@ -15,6 +15,7 @@ x-peer: &peer
   command: [agent, -config, /etc/srsx.yaml, -bootstrap-expect, "3", -retry-join, "peer1,peer2,peer3", -encrypt, "@/run/secrets/cluster.key", -token, "@/run/secrets/token"]
   configs: [{source: origins, target: /etc/srsx.yaml}]
   secrets: [cluster.key, token]
+  networks: [default, origins]
   restart: unless-stopped
   stop_grace_period: 40s # above PROXY_FORCE_QUIT_TIMEOUT
   read_only: true
@@ -45,9 +46,21 @@ services:
     image: ossrs/srs:6
     command: [./objs/srs, -c, /etc/srs.conf]
     configs: [{source: srs, target: /etc/srs.conf}]
-    environment: {SRS_HEARTBEAT_ENABLED: "off"} # the peers find each replica by the service's name
+    # Whoever reaches SRS can play and publish without a key. So give it no other network, and publish none of its ports.
+    networks: [origins]
+    environment:
+      SRS_HEARTBEAT_ENABLED: "off" # the peers find each replica by the service's name
+      # srs.conf has these ports only on loopback.
+      SRS_LISTEN: "1935"
+      SRS_HTTP_API_LISTEN: "1985"
+      SRS_HTTP_SERVER_LISTEN: "8080"
+      SRS_RTC_SERVER_LISTEN: "8000"
+      SRS_SRT_SERVER_LISTEN: "10080"
     deploy: {replicas: 2}
     restart: unless-stopped
+
+networks:
+  origins: {internal: true} # no route leads in or out
 
 configs:
   origins: {file: compose-origins.yaml}

@@ -24,11 +24,14 @@ whip-terminate: true
 #token: "@/etc/srsx/token"
 
 # SRS registers by its heartbeat: "srsx origin list" prints the block for srs.conf.
-# With this token, only origins that know it can register.
+# An origin on another host needs this token.
 #register-token: "@/etc/srsx/register-token"
 
 # max_connections of the shipped srs.conf. Change both together: the peers refuse clients beyond it. 0: no limit.
 origin-max-connections: 1000
+
+# Only the peers may reach the origins. Set this if a firewall of your own sees to that, in place of origin.nft.
+#private-origins: true
 
 # Origins that send no heartbeat.
 #origins:

@@ -4,12 +4,15 @@ import (
 	"flag"
 	"os"
 	"os/exec"
+	"reflect"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
 )
 
 var update = flag.Bool("update", false, "write kubernetes.yaml from the chart")
@@ -156,6 +159,41 @@ func TestChartTakesTheUsualValues(t *testing.T) {
 
 	if class := m.peers.Spec.VolumeClaimTemplates[0].Spec.StorageClassName; class == nil || *class != "fast" {
 		t.Errorf("storage class = %v; want fast", class)
+	}
+}
+
+func TestOnlyThePeersReachTheOrigins(t *testing.T) {
+	m := decodeText(t, render(t, "tv", "--set", "edges.replicas=1"))
+	if m.policy == nil {
+		t.Fatal("the origins have no NetworkPolicy")
+	}
+
+	want := networkingv1.NetworkPolicySpec{
+		PodSelector: *m.origins.Spec.Selector,
+		PolicyTypes: []networkingv1.PolicyType{networkingv1.PolicyTypeIngress},
+		Ingress:     []networkingv1.NetworkPolicyIngressRule{{From: []networkingv1.NetworkPolicyPeer{{PodSelector: m.peers.Spec.Selector}}}},
+	}
+	if !reflect.DeepEqual(m.policy.Spec, want) {
+		t.Errorf("policy = %+v; want %+v", m.policy.Spec, want)
+	}
+
+	container := m.origins.Spec.Template.Spec.Containers[0]
+	for _, port := range container.Ports {
+		opensIt := func(v corev1.EnvVar) bool {
+			return strings.HasSuffix(v.Name, "_LISTEN") && v.Value == strconv.Itoa(int(port.ContainerPort))
+		}
+		if port.HostPort != 0 || !slices.ContainsFunc(container.Env, opensIt) {
+			t.Errorf("port %s must listen at the pod's address, and only there", port.Name)
+		}
+	}
+}
+
+func TestOnlyTheChartsOwnOriginsCountAsPrivate(t *testing.T) {
+	for existing, want := range map[string]bool{`[]`: true, `[{"id":"mine","address":"10.0.0.5","rtmp":1935}]`: false} {
+		config := decodeText(t, render(t, "tv", "--set-json", "origins.existing="+existing)).configs["tv"].Data["srsx.yaml"]
+		if strings.Contains(config, "private-origins: true") != want {
+			t.Errorf("with the existing origins %s, the peers' file is:\n%s", existing, config)
+		}
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
 	policyv1 "k8s.io/api/policy/v1"
 	"sigs.k8s.io/yaml"
 )
@@ -19,6 +20,7 @@ type manifest struct {
 	peers    *appsv1.StatefulSet
 	origins  *appsv1.Deployment
 	edges    *appsv1.Deployment
+	policy   *networkingv1.NetworkPolicy
 }
 
 func decode(t *testing.T) manifest {
@@ -64,6 +66,9 @@ func decodeText(t *testing.T, text string) manifest {
 			} else {
 				m.origins = deployment
 			}
+		case "NetworkPolicy":
+			m.policy = new(networkingv1.NetworkPolicy)
+			into = m.policy
 		case "PodDisruptionBudget":
 			into = new(policyv1.PodDisruptionBudget)
 		default:

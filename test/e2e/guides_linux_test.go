@@ -77,7 +77,7 @@ func (r *reader) requireContentDoctor() {
 // putOriginsBehindAPeer leaves origin-1, origin-2 and the encoder of live/cam running.
 func (r *reader) putOriginsBehindAPeer() (origins []*peertest.Process, encoder *peertest.Process) {
 	r.open(originsGuide)
-	defer r.finish("## With SRS", "## With MediaMTX")
+	defer r.finish("## With SRS", srsAtThePeer, "## With MediaMTX")
 
 	r.bootOrigins()
 	r.follow("## Start the peer")
@@ -98,6 +98,7 @@ func (r *reader) bootOrigins() {
 // startOrigins returns when both origins listen. A peer counts a listed origin as up before that.
 func (r *reader) startOrigins() []*peertest.Process {
 	r.trimSRSConf("/usr/share/srsx/srs.conf")
+	r.namePeers()
 	origins := r.follow(r.originHeading())
 
 	for _, name := range []string{"origin-1", "origin-2"} {
@@ -105,6 +106,16 @@ func (r *reader) startOrigins() []*peertest.Process {
 	}
 
 	return origins
+}
+
+// namePeers gives PEERS the addresses of the peers that have booted.
+func (r *reader) namePeers() {
+	var addresses []string
+	for _, name := range r.peers() {
+		addresses = append(addresses, r.at(name).IP())
+	}
+
+	r.values["PEERS"] = strings.Join(addresses, ", ")
 }
 
 func (r *reader) originHeading() string {

@@ -78,6 +78,9 @@ func TestGuidesInOrder(t *testing.T) {
 	withEachOrigin(t, func(r *reader) {
 		heavy(r.t)
 
+		r.at("peer2") // the origins let in the peers that the reader plans
+		r.at("peer3")
+
 		origins, encoder := r.putOriginsBehindAPeer()
 		r.watchInBrowser("## Check it")
 		encoder.Kill()

@@ -31,6 +31,7 @@ type reader struct {
 	app      *netns.Host // of the reader's web application
 	homes    string
 	machines map[string]*machine
+	usual    []string          // the hosts of a block that names none
 	values   map[string]string // of placeholders such as TOKEN
 
 	page    string
@@ -58,7 +59,7 @@ func newReader(t *testing.T, origin realorigin.Program) *reader {
 	lan.Name(t, "app.example.com", app.IP())
 
 	return &reader{
-		t: t, origin: origin, lan: lan, app: app, homes: t.TempDir(),
+		t: t, origin: origin, lan: lan, app: app, homes: t.TempDir(), usual: []string{"peer1"},
 		machines: make(map[string]*machine), values: make(map[string]string),
 	}
 }
@@ -194,14 +195,19 @@ func (r *reader) fillIn(text string) string {
 func (r *reader) hostsOf(b block) []string {
 	named := hostsOfBlock.FindStringSubmatch(b.text)
 	if named == nil {
-		return []string{"peer1"}
+		return r.usual
 	}
 
 	if named[1] == "each peer" {
-		return slices.DeleteFunc(slices.Sorted(maps.Keys(r.machines)), func(name string) bool { return !strings.HasPrefix(name, "peer") })
+		return r.peers()
 	}
 
 	return regexp.MustCompile(`, | and `).Split(named[1], -1)
+}
+
+// peers names the machines for peers that have booted.
+func (r *reader) peers() []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(r.machines)), func(name string) bool { return !strings.HasPrefix(name, "peer") })
 }
 
 // addresses returns the addresses for encoders and players that the text under a heading gives.

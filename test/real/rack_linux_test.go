@@ -23,6 +23,7 @@ import (
 const (
 	hostsGuide    = "../../docs/guides/hosts.md"
 	sharedAddress = "192.0.2.100"
+	hostAddresses = "192.0.2.11-192.0.2.99" // also those of hosts that replace others
 )
 
 // rack is the hosts of the guide, with the guide's files. The test does what systemd would.
@@ -114,7 +115,7 @@ func (h *rackHost) start(commands string) *peertest.Process {
 	r := h.rack
 	own := strings.NewReplacer(
 		"/etc/", h.root+"/etc/", "/var/lib/", h.root+"/var/lib/", "/usr/share/srsx", filepath.Join(peertest.Root(r.t), "docs/deploy"),
-		"sudo systemctl", ":", "sudo ", "", "$(hostname)", h.name, "KEY", r.secrets[0], "TOKEN", r.secrets[1],
+		"sudo systemctl", ":", "sudo ", "", "$(hostname)", h.name, "KEY", r.secrets[0], "TOKEN", r.secrets[1], "PEERS", hostAddresses,
 	)
 	path := strings.Join([]string{filepath.Dir(peertest.Binary()), os.Getenv("PATH"), "/usr/sbin"}, ":")
 
@@ -140,7 +141,7 @@ func (h *rackHost) boot() {
 	h.SetIP(h.rack.t, h.IP())
 	h.Configure(h.rack.t, "link set $DEV up")
 
-	h.srs = h.start("cd /var/lib/srs; mkdir -p objs; exec '" + h.rack.srs.Path + "' -c /etc/srs.conf")
+	h.srs = h.start("nft -f /etc/origin.nft; cd /var/lib/srs; mkdir -p objs; exec '" + h.rack.srs.Path + "' -c /etc/srs.conf")
 	h.keepalived = h.start("rm -f *.pid; exec keepalived --dont-fork --log-console --vrrp -f /etc/keepalived/keepalived.conf -p $PWD/main.pid -r $PWD/vrrp.pid")
 	h.keepLog("srs", h.srs)
 	h.keepLog("keepalived", h.keepalived)

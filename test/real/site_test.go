@@ -50,9 +50,14 @@ func newSite(t *testing.T, p realorigin.Program) *site {
 
 // srsConfigFor returns the shipped srs.conf with free ports.
 func srsConfigFor(t *testing.T, p realorigin.Program, systemAPI string) string {
+	udp := ""
+	if p.IsAtLeast("7.0.67") { // an older one takes only a port
+		udp = "127.0.0.1:"
+	}
+
 	return "pid {dir}/srs.pid;\n" + strings.NewReplacer(
-		"127.0.0.1:1935;", "{rtmp};", " 1935;", " {rtmp};", " 1985;", " {api};", " 8080;", " {http};",
-		" 8000;", " {rtc port};", " 10080;", " {srt port};", "127.0.0.1:12025", systemAPI, "interval  9", "interval 1",
+		"127.0.0.1:1935;", "{rtmp};", "127.0.0.1:1985;", "{api};", "127.0.0.1:8080;", "{http};",
+		"127.0.0.1:8000;", udp+"{rtc port};", "127.0.0.1:10080;", udp+"{srt port};", "127.0.0.1:12025", systemAPI, "interval  9", "interval 1",
 	).Replace(p.ShippedConfig(t))
 }
 

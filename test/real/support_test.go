@@ -27,8 +27,6 @@ const (
 	everywhere support = "yes"
 	onlyAtEdge support = "at an edge"
 	nowhere    support = "no"
-	// insteadOfFLV does not play with the shipped srs.conf. The shows with httpTS check the other mount.
-	insteadOfFLV support = "instead of FLV"
 )
 
 // features has the check of each row.
@@ -96,7 +94,7 @@ func TestEveryCellOfTheTableIsChecked(t *testing.T) {
 			t.Errorf("%s has %d rows; want one for each of the %d checks", name, len(column), len(features()))
 		}
 		for row, cell := range column {
-			if features()[row] == nil || !slices.Contains([]support{everywhere, onlyAtEdge, nowhere, insteadOfFLV}, cell) {
+			if features()[row] == nil || !slices.Contains([]support{everywhere, onlyAtEdge, nowhere}, cell) {
 				t.Errorf("%s: no check for %q: %q", name, row, cell)
 			}
 		}

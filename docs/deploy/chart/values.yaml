@@ -51,8 +51,9 @@ edges:
 
 origins:
   # Origins that exist, as entries of the section origins: {id: a, address: 10.0.0.5, rtmp: 1935, http: 8080}
+  # Let only the peers reach them, and then set private-origins: true in peers.config.
   existing: []
-  # Origins that the chart starts. 0 starts none.
+  # Origins that the chart starts. 0 starts none. A NetworkPolicy lets only the peers reach them.
   srs:
     replicas: 2
     image: ossrs/srs:6

@@ -45,7 +45,7 @@ put 644 "$prefix/share/fish/vendor_completions.d/srsx.fish" <"$completion/srsx.f
 sh "$here/manual.sh" "$root" "$dest$prefix/share/doc/srsx"
 echo "installed the manual; start at $dest$prefix/share/doc/srsx/docs/README.md"
 # The guides use these files, and small systems leave out share/doc.
-for file in deploy/srs.conf deploy/mediamtx.yml register-origin.sh; do
+for file in deploy/srs.conf deploy/mediamtx.yml deploy/origin.nft register-origin.sh; do
     put 644 "$prefix/share/srsx/${file##*/}" <"$root/docs/$file"
 done
 [ -e "$dest$config" ] || put 644 "$config" <"$deploy/srsx.yaml"

@@ -13,7 +13,7 @@ rm -rf "$to/docs.new"
 
 # Files are chosen by type, because a checkout may hold the key and the token of the Compose example.
 (cd "$from" && find docs -type f ! -path 'docs/deploy/package/*') |
-    grep -E '(\.(md|png|svg|sh|conf|ya?ml|json|service|tpl|1)|/Dockerfile)$' |
+    grep -E '(\.(md|png|svg|sh|conf|nft|ya?ml|json|service|tpl|1)|/Dockerfile)$' |
     while read -r file; do
         copy=$to/docs.new/${file#docs/}
         mkdir -p "${copy%/*}"

@@ -58,9 +58,6 @@ func (p Program) WithoutLaterSettings(config string) string {
 // sinceLine matches a line of srs.conf that needs a version: "ports on;  # since 5.0.215 and 6.0.156".
 var sinceLine = regexp.MustCompile(`(?m)^.*;.*# since (.*)\n`)
 
-// untilBlock matches a block of srs.conf that later versions refuse: "vhost a {  # remove it from SRS 8.0.83 on".
-var untilBlock = regexp.MustCompile(`(?ms)^[^\n]*\{  # remove it from SRS (\S+) on\n.*?^\}\n`)
-
 // ShippedConfig returns the srs.conf that users get, without the lines that it tells the users of this
 // version to leave out.
 func (p Program) ShippedConfig(tb testing.TB) string {
@@ -71,14 +68,7 @@ func (p Program) ShippedConfig(tb testing.TB) string {
 		tb.Fatal(err)
 	}
 
-	config := untilBlock.ReplaceAllStringFunc(string(text), func(block string) string {
-		if p.IsAtLeast(untilBlock.FindStringSubmatch(block)[1]) {
-			return ""
-		}
-		return block
-	})
-
-	return sinceLine.ReplaceAllStringFunc(config, func(line string) string {
+	return sinceLine.ReplaceAllStringFunc(string(text), func(line string) string {
 		if !p.IsAtLeast(strings.Split(sinceLine.FindStringSubmatch(line)[1], " and ")...) {
 			return ""
 		}

@@ -144,6 +144,8 @@ env:
 {{- if .Values.origins.srs.replicas }}
 {{- $ports := dict "rtmp" 1935 "http" 8080 "api" 1985 "srt" 10080 "rtc" 8000 }}
 {{- $srs := dict "id" "srs" "address" (include "srsx.srsName" .) "max_connections" .Values.origins.srs.maxConnections }}
+{{- /* The NetworkPolicy covers only the chart's SRS. */}}
+{{- if not (or $origins (hasKey $config "private-origins")) }}{{ $_ := set $config "private-origins" true }}{{ end }}
 {{- $origins = append $origins (merge $srs $ports) }}
 {{- end }}
 {{- if .Values.edges.replicas }}

@@ -13,6 +13,21 @@ spec:
   ports:
     - {name: rtmp, port: 1935, targetPort: rtmp}
 ---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: {{ $name }}
+  labels: {app: {{ $name }}}
+spec:
+  # Whoever reaches SRS can play and publish without a key, so only the peers may.
+  podSelector:
+    matchLabels: {app: {{ $name }}}
+  policyTypes: [Ingress]
+  ingress:
+    - from:
+        - podSelector:
+            matchLabels: {app: {{ .Release.Name }}}
+---
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -51,9 +66,13 @@ spec:
       containers:
         - name: srs
           image: {{ .Values.origins.srs.image }}
-          {{- with .Values.origins.srs.extraEnv }}
-          env: {{- toYaml . | nindent 12 }}
-          {{- end }}
+          env: # srs.conf has these ports only on loopback
+            - {name: SRS_LISTEN, value: "1935"}
+            - {name: SRS_HTTP_API_LISTEN, value: "1985"}
+            - {name: SRS_HTTP_SERVER_LISTEN, value: "8080"}
+            - {name: SRS_RTC_SERVER_LISTEN, value: "8000"}
+            - {name: SRS_SRT_SERVER_LISTEN, value: "10080"}
+            {{- with .Values.origins.srs.extraEnv }}{{ toYaml . | nindent 12 }}{{ end }}
           command: [./objs/srs, -c, /etc/srs/srs.conf]
           ports:
             - {name: rtmp, containerPort: 1935}

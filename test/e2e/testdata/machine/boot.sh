@@ -21,7 +21,7 @@ rm -rf /etc/srsx /var/lib/srsx /usr/local/bin/srsx
 mkdir -p /run/archive/docs/deploy
 cd "$checkout/docs"
 cp deploy/package/*.sh deploy/srsx.* ../cmd/srsx/completion/srsx.* /run/archive
-cp --parents deploy/srs.conf deploy/mediamtx.yml register-origin.sh /run/archive/docs
+cp --parents deploy/srs.conf deploy/mediamtx.yml deploy/origin.nft register-origin.sh /run/archive/docs
 ln -s "$srsx" /run/archive/srsx
 PREFIX=/usr sh /run/archive/install.sh >/dev/null
 
