@@ -7,6 +7,21 @@
 #   kubectl get service srsx    # then publish to rtmp://EXTERNAL-IP/live/NAME, and open http://EXTERNAL-IP/
 #
 # A peer that returns with an empty volume replaces its predecessor, and is ready when it votes.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: srs
+  labels: {app: srs}
+spec:
+  # Whoever reaches SRS can play and publish without a key, so only the peers may.
+  podSelector:
+    matchLabels: {app: srs}
+  policyTypes: [Ingress]
+  ingress:
+    - from:
+        - podSelector:
+            matchLabels: {app: srsx}
+---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
@@ -41,6 +56,7 @@ data:
       rtc: 8000
       rtmp: 1935
       srt: 10080
+    private-origins: true
 ---
 apiVersion: v1
 kind: ConfigMap
@@ -49,26 +65,26 @@ metadata:
   labels: {app: srs}
 data:
   srs.conf: |
-    listen          1935;
+    listen          127.0.0.1:1935;
     max_connections 1000;
     daemon          off;
     srs_log_tank    console;
     http_api {
         enabled on;
-        listen  1985;
+        listen  127.0.0.1:1985;
     }
     http_server {
         enabled on;
-        listen  8080;
+        listen  127.0.0.1:8080;
         dir     ./objs/nginx/html;
     }
     rtc_server {
         enabled on;
-        listen  8000;
+        listen  127.0.0.1:8000;
     }
     srt_server {
         enabled on;
-        listen  10080;
+        listen  127.0.0.1:10080;
     }
     vhost __defaultVhost__ {
         play { mw_latency 100; }
@@ -89,17 +105,6 @@ data:
         }
         srt { enabled on; srt_to_rtmp on; }
         publish { try_annexb_first off; }
-    }
-    vhost ts.srsx {
-        cluster {
-            mode   remote;
-            origin 127.0.0.1:1935;
-            vhost  default.srsx;
-        }
-        http_remux {
-            enabled on;
-            mount   [vhost]/[app]/[stream].ts;
-        }
     }
 ---
 apiVersion: v1
@@ -165,7 +170,7 @@ spec:
       labels:
         app: "srs"
       annotations:
-        checksum/config: "6d3a182641be8136"
+        checksum/config: "a0d36d468124d28a"
     spec:
       terminationGracePeriodSeconds: 120 # for the DNS cache to expire, and the streams to move
       affinity:
@@ -179,6 +184,12 @@ spec:
       containers:
         - name: srs
           image: ossrs/srs:6
+          env: # srs.conf has these ports only on loopback
+            - {name: SRS_LISTEN, value: "1935"}
+            - {name: SRS_HTTP_API_LISTEN, value: "1985"}
+            - {name: SRS_HTTP_SERVER_LISTEN, value: "8080"}
+            - {name: SRS_RTC_SERVER_LISTEN, value: "8000"}
+            - {name: SRS_SRT_SERVER_LISTEN, value: "10080"}
           command: [./objs/srs, -c, /etc/srs/srs.conf]
           ports:
             - {name: rtmp, containerPort: 1935}
@@ -237,7 +248,7 @@ spec:
       labels:
         app: "srsx"
       annotations:
-        checksum/config: "00f30bda7ca642b5"
+        checksum/config: "264245ac5d8b502d"
         prometheus.io/port: "12025"
         prometheus.io/scrape: "true"
     spec:
