@@ -123,7 +123,8 @@ type Header interface {
 }
 
 // SetForwarded writes the client's address into h, the header of the request to the origin
-// that r becomes. Each list begins with [Networks.ClientOf], since SRS reads the first entry.
+// that r becomes. Each list begins with the client, since SRS reads the first entry. An untrusted proxy is
+// that client, also on this host: an origin may bind a session to one address, with or without such headers.
 func (n Networks) SetForwarded(h Header, r *http.Request) {
 	peer := PeerOf(r).Addr()
 	isTrusted := n.Contains(peer)
@@ -133,7 +134,6 @@ func (n Networks) SetForwarded(h Header, r *http.Request) {
 		h.Del("X-Forwarded-Proto")
 	}
 	hops := append(n.trustedHops(r.Header, peer), peer)
-	hops[0] = n.ClientOf(r).Addr()
 	list := joinHops(hops, netip.Addr.String)
 	client, _, _ := strings.Cut(list, ",")
 	h.Set("X-Real-Ip", client)
