@@ -146,10 +146,10 @@ func TestRecordingOfANumberedStreamIsGuarded(t *testing.T) {
 
 func TestQueryCannotSelectAnotherStreamWhereRulesGuard(t *testing.T) {
 	t.Parallel()
-	const query = "?x=http://h/live/cam"
+	const query, escaped = "?x=http://h/live/cam", "?x=http:%2F%2Fh%2Flive%2Fcam"
 	for config, want := range map[string][]string{
 		"":       {"/live/a.m3u8" + query, "/live/b.mp3" + query, "/rtc/v1/play/" + query},
-		guardCam: {"/live/a.m3u8?x=http%3A//h/live/cam", "/live/b.mp3?x=http:%2F%2Fh%2Flive%2Fcam", "/rtc/v1/play/?x=http%3A//h/live/cam"},
+		guardCam: {"/live/a.m3u8" + escaped, "/live/b.mp3" + escaped, "/rtc/v1/play/" + escaped},
 	} {
 		p := startGuardedPeer(t, config)
 		p.get(t, http.StatusOK, "/live/a.m3u8"+query)

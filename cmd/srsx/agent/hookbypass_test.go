@@ -14,10 +14,10 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
-	gosrt "github.com/datarhei/gosrt"
 	"github.com/datarhei/gosrt/packet"
 
 	"srsx/lb"
@@ -25,21 +25,29 @@ import (
 	"srsx/test/kit/agenttest"
 	"srsx/test/kit/mediatest"
 	"srsx/test/kit/origintest"
+	"srsx/test/kit/srttest"
 )
 
 // hookedPeer has hooks that only allow playing live/cam with pass=yes and publishing live/mine. Its
-// origin records RTMP and accepts every HTTP request.
+// origin records RTMP and SRT, and accepts every HTTP request.
 type hookedPeer struct {
 	*agenttest.Peer
 
 	recorder *mediatest.Recorder
+	srt      *srttest.Origin
+	target   *atomic.Value // of the last request for an offer or for HTTP-FLV
 }
 
 const testSDP = "v=0\r\nm=audio 9 UDP/TLS/RTP/SAVPF 111\r\na=rtpmap:111 opus/48000/2\r\na=ice-ufrag:oooo\r\na=ice-pwd:0123456789abcdef01234567\r\n"
 
 func startHookedPeer(t *testing.T, flags ...string) hookedPeer {
 	t.Helper()
+	target := new(atomic.Value)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if strings.HasSuffix(r.URL.Path, ".flv") || r.Method == http.MethodPost && r.URL.Path != "/hook" {
+			target.Store(r.RequestURI)
+		}
+
 		switch {
 		case r.URL.Path == "/hook":
 			var c struct{ Action, VHost, App, Stream, Param string }
@@ -64,11 +72,12 @@ func startHookedPeer(t *testing.T, flags ...string) hookedPeer {
 	}))
 	t.Cleanup(server.Close)
 	recorder := mediatest.Record(t, nil)
+	srt := srttest.StartOrigin(t, srttest.OriginConfig{})
 	return hookedPeer{agenttest.Start(t, agenttest.Options{Flags: flags, Config: fmt.Sprintf(`
 vhosts: [paid.example]
 hooks: {on_publish: [%q], on_play: [%[1]q]}
-origins: [{id: o, rtmp: [%[2]q], http: [%[3]q], api: [%[3]q], rtc: [%[3]q], srt: [%[3]q]}]
-`, server.URL+"/hook", recorder.Addr, server.Listener.Addr())}), recorder}
+origins: [{id: o, rtmp: [%[2]q], http: [%[3]q], api: [%[3]q], rtc: [%[3]q], srt: [%[4]q]}]
+`, server.URL+"/hook", recorder.Addr, server.Listener.Addr(), srt.Addr())}), recorder, srt, target}
 }
 
 // requireHTTP makes a request on a keep-alive connection, and returns the Location or else the
@@ -99,17 +108,26 @@ func TestWebRTCDoesNotGetPastTheHooks(t *testing.T) {
 		http.StatusCreated: {whip + "&action=publish", whep, whep + "&token=a/b==", "/rtc/v1/whip/?stream=cam&pass=yes&action=play"},
 		http.StatusForbidden: {
 			whip + "&action=play", whip + "&action=Publish", whip + "&action=publish&action=x", whip + "&a=b,action=play",
-			whep + "&vhost=x&vhost=paid.example", "/rtc/v1/whep/?app=cam&pass=yes",
-		},
-		http.StatusBadRequest: {
-			whep + "&stream=secret", whep + "&a=b;app=private", "/rtc/v1/whep/?shift&stream=cam&pass=yes",
-			"/live/mine/whip?action=play", "/live/mine/whip?stream=secret", whip + "&ice-pwd&action=play",
+			"/rtc/v1/whep/?app=cam&pass=yes", whep + "&stream=secret", whep + "&a=b;app=private",
 		},
 	} {
 		for _, target := range targets {
 			requireHTTP(t, want, http.MethodPost, p.API+target, testSDP)
 		}
 	}
+	for sent, want := range map[string]string{
+		whep + "&vhost=x&vhost=paid.example":      whep + "&vhost=x&vhost=x",
+		"/rtc/v1/whep/?shift&stream=cam&pass=yes": "/rtc/v1/whep/?app=live&stream=cam&shift&pass=yes",
+		"/live/mine/whip?action=play":             whip,
+		"/live/mine/whip?stream=secret":           whip,
+		whip + "&ice-pwd&action=play":             whip,
+	} {
+		requireHTTP(t, http.StatusCreated, http.MethodPost, p.API+sent, testSDP)
+		if got, _, _ := strings.Cut(fmt.Sprint(p.target.Load()), "&ice-ufrag="); got != want {
+			t.Errorf("%s reached the origin as %s; want %s", sent, got, want)
+		}
+	}
+
 	session := requireHTTP(t, http.StatusCreated, http.MethodPost, p.API+whip, testSDP)
 	requireHTTP(t, http.StatusUnprocessableEntity, http.MethodPatch, p.API+session, testSDP)
 	for fields, want := range map[string]int{
@@ -142,9 +160,16 @@ func TestHTTPDoesNotGetPastTheHooks(t *testing.T) {
 				}
 				get(http.StatusForbidden, segment+"&vhost=paid.example")
 			}
-			for _, other := range []string{"cam.m3u8", "cam.m3u8?pass=no", "cam-secret-1.ts", "cam-2.ts", "cam.flv?pass=yes&vhost=x&vhost=paid.example"} {
+			for _, other := range []string{"cam.m3u8", "cam.m3u8?pass=no", "cam-secret-1.ts", "cam-2.ts", "cam.flv?pass=yes&vhost=paid.example"} {
 				get(http.StatusOK, "cam.m3u8?pass=yes")
 				get(http.StatusForbidden, other)
+			}
+
+			if role == "proxy" {
+				get(http.StatusOK, "cam.flv?pass=yes&vhost=x&vhost=paid.example")
+				if got := p.target.Load(); got != "/live/cam.flv?pass=yes&vhost=x&vhost=x" {
+					t.Errorf("with two vhosts the origin got %s; want only the one that the hook has seen", got)
+				}
 			}
 		})
 	}
@@ -153,20 +178,32 @@ func TestHTTPDoesNotGetPastTheHooks(t *testing.T) {
 func TestSRTDoesNotGetPastTheHooks(t *testing.T) {
 	t.Parallel()
 	p := startHookedPeer(t)
-	for id, want := range map[string]uint32{
-		"#!::r=live/cam,pass=yes,a=b=m=publish":          uint32(packet.REJX_BAD_REQUEST),
-		"#!::r=live/secret\x00,r=live/cam,pass=yes":      uint32(packet.REJX_BAD_REQUEST),
-		"#!::r=live/cam,pass=yes,a=b=r=live/secret":      uint32(packet.REJX_FORBIDDEN),
-		"#!::r=live/mine,shift,m=publish":                uint32(packet.REJX_FORBIDDEN),
-		"#!::h=paid.example,r=live/cam,pass=yes,vhost=x": uint32(packet.REJX_FORBIDDEN),
+	refused := func(reason packet.RejectionReason) string { return fmt.Sprintf("(%d)", reason) }
+
+	for id, want := range map[string]string{
+		"#!::r=live/secret,pass=yes":                     refused(packet.REJX_FORBIDDEN),
+		"#!::r=live/cam,pass=yes,m=publish":              refused(packet.REJX_FORBIDDEN),
+		"#!::h=paid.example,r=live/cam,pass=yes":         refused(packet.REJX_FORBIDDEN),
+		"#!::r=live/cam,pass=yes,a=b=m=publish":          "#!::r=live/cam,m=request,pass=yes,a=b%3Dm%3Dpublish",
+		"#!::r=live/secret\x00,r=live/cam,pass=yes":      "#!::r=live/cam,m=request,pass=yes",
+		"#!::r=live/cam,pass=yes,a=b=r=live/secret":      "#!::r=live/cam,m=request,pass=yes,a=b%3Dr%3Dlive%2Fsecret",
+		"#!::r=live/mine,shift,m=publish":                "#!::r=live/mine,m=publish,shift",
+		"#!::r=live/cam,pass=yes,shift,vhost=m,publish":  "#!::r=live/cam,m=request,pass=yes,shift,vhost=%6D,publish",
+		"#!::h=paid.example,r=live/cam,pass=yes,vhost=x": "#!::r=live/cam,m=request,pass=yes,vhost=x",
 	} {
-		config := gosrt.DefaultConfig()
-		config.ConnectionTimeout = time.Minute // gosrt leaks a goroutine if this ends just as the answer comes
-		config.StreamId = id
-		_, err := gosrt.Dial("srt", p.AddrOf("srt"), config)
-		if !strings.Contains(fmt.Sprint(err), fmt.Sprintf("(%d)", want)) {
-			t.Errorf("%q: %v; want reason %d", id, err, want)
+		conn, err := srttest.Call(p.AddrOf("srt"), id, "")
+		if err != nil {
+			if !strings.HasSuffix(err.Error(), " "+want) {
+				t.Errorf("%q: %v; want %s", id, err, want)
+			}
+			continue
 		}
+
+		seen := p.srt.Seen()
+		if got := seen[len(seen)-1].StreamID; got != want {
+			t.Errorf("%q reached the origin as %q; want %s", id, got, want)
+		}
+		_ = conn.Close()
 	}
 }
 
@@ -202,22 +239,49 @@ func TestRTMPNamesDoNotGetPastTheHooks(t *testing.T) {
 	p := startHookedPeer(t)
 	const live = "rtmp://h/live"
 	for _, c := range []struct {
-		connect    []string
-		name, want string
+		connect []string
+		name    string
+		want    string // what the origin gets; empty if the hook refuses
 	}{
-		{[]string{"tcUrl", live, "app", "live"}, "mine?token=a/b", "Publish.Start"},
-		{[]string{"tcUrl", live + "?k=v", "app", "live/_definst_?k=v"}, "mine", "Publish.Start"},
-		{[]string{"tcUrl", live, "app", "private"}, "mine", "not allowed"},
-		{[]string{"tcUrl", "rtmp://h"}, "mine?x=/secret", "not allowed"},
-		{[]string{"tcUrl", live}, "mine?vhost=x&vhost=paid.example", "not allowed"},
-		{[]string{"tcUrl", "rtmp://paid.example/live"}, "mine?vhost=__defaultVhost__", "not allowed"},
-		{[]string{"tcUrl", live, "tcUrl", "rtmp://h/private"}, "mine", "ambiguous"},
-		{[]string{"app", "live", "app", "private"}, "mine", "ambiguous"},
+		{[]string{"tcUrl", live, "app", "live"}, "mine?token=a/b", "rtmp://h/live live mine?token=a%2Fb"},
+		{[]string{"tcUrl", live + "?k=v", "app", "live/_definst_?k=v"}, "mine", "rtmp://h/live?k=v live?k=v mine"},
+		{[]string{"tcUrl", live, "app", "private"}, "mine", ""},
+		{[]string{"tcUrl", "rtmp://h"}, "mine?x=/secret", "rtmp://h/live live mine?x=%2Fsecret"},
+		{[]string{"tcUrl", live}, "mine?vhost=x&vhost=paid.example", "rtmp://h/live live mine?vhost=x&vhost=x"},
+		{[]string{"tcUrl", "rtmp://paid.example/live"}, "mine?vhost=__defaultVhost__", "rtmp://__defaultVhost__/live live mine?vhost=__defaultVhost__"},
+		{[]string{"tcUrl", live, "tcUrl", "rtmp://h/private"}, "mine", "rtmp://h/live live mine"},
+		{[]string{"app", "live", "app", "private"}, "mine", "live rtmp://__defaultVhost__/live mine"},
 	} {
-		if received := p.sendRTMP(t, c.connect, rtmpCommand("publish", c.name)); !strings.Contains(received, c.want) {
-			t.Errorf("%q and %s: want %q in the answer", c.connect, c.name, c.want)
+		got := ""
+		if received := p.sendRTMP(t, c.connect, rtmpCommand("publish", c.name)); !strings.Contains(received, "not allowed") {
+			got = addressOf(p.recorder.Next(t))
+		}
+
+		if got != c.want {
+			t.Errorf("%q and %s: the origin got %q; want %q", c.connect, c.name, got, c.want)
 		}
 	}
+}
+
+// addressOf returns each tcUrl, app and published name in a session's messages, with spaces between them.
+func addressOf(messages []mediatest.Message) string {
+	var parts []string
+	for _, m := range messages {
+		command, err := m.Command()
+		switch {
+		case err != nil:
+		case command.Name == "publish":
+			parts = append(parts, command.Text(1))
+		case command.Name == "connect":
+			for _, property := range command.Object(0) {
+				if property.Key == "tcUrl" || property.Key == "app" {
+					parts = append(parts, fmt.Sprint(property.Value))
+				}
+			}
+		}
+	}
+
+	return strings.Join(parts, " ")
 }
 
 func TestRTMPCommandsDoNotGetPastTheHooks(t *testing.T) {

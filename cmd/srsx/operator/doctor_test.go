@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -54,9 +55,15 @@ func TestDebugBundleOmitsOnlySecrets(t *testing.T) {
 	t.Parallel()
 	const secret = "never-to-be-told"
 	key := base64.StdEncoding.EncodeToString([]byte(secret + secret)) // 32 bytes
+	hook := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "0") }))
+	t.Cleanup(hook.Close)
+
 	env := make(map[string]string)
 	for _, s := range config.Settings[config.Config]() {
-		if s.Secret {
+		switch {
+		case strings.HasPrefix(s.Env, "PROXY_HOOKS_ON_"):
+			env[s.Env] = hook.URL + "/hook?token=" + secret
+		case s.Secret:
 			env[s.Env] = secret
 		}
 	}

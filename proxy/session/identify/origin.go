@@ -66,7 +66,7 @@ func (v VHosts) escapeQuery(query string, own []string) string {
 		switch {
 		case pair == "", slices.Contains(own, name), namesVHost && vhost == "":
 		case namesVHost:
-			pairs = append(pairs, name+"="+vhost)
+			pairs = append(pairs, name+"="+escapeValue(vhost, own))
 		case hasValue:
 			pairs = append(pairs, escapeField(key)+"="+escapeValue(value, own))
 		default:
