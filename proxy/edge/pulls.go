@@ -44,11 +44,12 @@ type Request struct {
 	Query         string // parameters, which may hold a token
 	Authorization string // HTTP header
 
-	payer   netip.AddrPort // the viewer whose limits apply if the stream is new here
-	serial  uint64         // of the pull, from 1
-	surplus bool           // the pull caches nothing, and does not linger; see maxVariants
-	isOwn   bool           // the pull is for this viewer alone
-	show    string         // that the viewer is admitted to; upstream may refuse a pull only because the next has not begun
+	payer     netip.AddrPort // the viewer whose limits apply if the stream is new here
+	serial    uint64         // of the pull, from 1
+	surplus   bool           // the pull caches nothing, and does not linger; see maxVariants
+	isOwn     bool           // the pull is for this viewer alone
+	isPatient bool           // the viewer waits for a late refusal too, because its own token may still open the stream
+	show      string         // that the viewer is admitted to; upstream may refuse a pull only because the next has not begun
 }
 
 // pullKey is equal for the viewers that may share a pull.
@@ -105,6 +106,7 @@ func (a Request) key() Request {
 	a.payer = netip.AddrPort{}
 	a.serial = 0
 	a.surplus = false
+	a.isPatient = false
 	return a
 }
 
@@ -205,9 +207,9 @@ func (p *Pulls[S]) Join(ctx context.Context, permit *proxy.Permit, req Request, 
 	for i, attempt := range attempts {
 		var s *Subscription[S]
 
-		hasToken := !attempt.isOwn && attempt.Query != req.Query && p.config.Query == ""
+		attempt.isPatient = !attempt.isOwn && attempt.Query != req.Query && p.config.Query == ""
 
-		s, err = p.joinAs(ctx, attempt, enter, hasToken)
+		s, err = p.joinAs(ctx, attempt, enter)
 		if err == nil {
 			p.forgetQuickRefusals(attempts[:i])
 			return s, nil
@@ -220,8 +222,8 @@ func (p *Pulls[S]) Join(ctx context.Context, permit *proxy.Permit, req Request, 
 	return nil, err
 }
 
-// joinAs is Join for the request that goes upstream. isPatient makes it wait for a late refusal too.
-func (p *Pulls[S]) joinAs(ctx context.Context, req Request, enter func(S) (leave func(), err error), isPatient bool) (*Subscription[S], error) {
+// joinAs is Join for the request that goes upstream.
+func (p *Pulls[S]) joinAs(ctx context.Context, req Request, enter func(S) (leave func(), err error)) (*Subscription[S], error) {
 	const tries = 3
 
 	for try := 1; ; try++ {
@@ -231,7 +233,7 @@ func (p *Pulls[S]) joinAs(ctx context.Context, req Request, enter func(S) (leave
 		}
 
 		err = s.pull.awaitAnswer(ctx)
-		if err == nil && isPatient {
+		if err == nil && req.isPatient {
 			err = s.pull.awaitLateRefusal(ctx)
 		}
 		if err == nil {

@@ -133,11 +133,11 @@ func TestEveryFormOfStreamIDFindsItsStream(t *testing.T) {
 		{"live/k?k=v", "__defaultVhost__/live/k", false},
 	} {
 		c := call(t, s.addr, uint32(100+i)).connect(test.id)
-		sessions := s.Router.Sessions()
-		if len(sessions) != 1 {
-			t.Fatalf("%s: %d sessions; want 1", test.id, len(sessions))
+		open := s.Router.Sessions()
+		if len(open) != 1 {
+			t.Fatalf("%s: %d sessions; want 1", test.id, len(open))
 		}
-		got := sessions[0]
+		got := open[0]
 		if got.Stream.String() != test.stream || got.Publish != test.publish || got.Kind != "srt" || got.Client != c.addr() {
 			t.Errorf("%s is %+v; want %s, publish %v, from %s", test.id, got, test.stream, test.publish, c.addr())
 		}

@@ -213,7 +213,7 @@ func (a *agent) run(ctx context.Context) (err error) {
 	}
 
 	a.kinds = origins.NewKinds(a.config, &a.uplink, func() []lb.OriginStatus { return a.balancer.Origins() }) // for the backend's probes
-	a.link = a.newLink()
+	a.link = a.newLink()                                                                                      //nolint:contextcheck // the link runs until it is closed
 	err = a.openBackend(ctx)
 	if err != nil {
 		return err

@@ -33,7 +33,12 @@ func (s Source) Open(ctx context.Context, session proxy.Session, ask edge.Reques
 		b := wanted{s.Adviser, ask.Stream, ".ts"}
 		response, err := openStream(ctx, s.Client, session, request, b)
 		if err == nil {
-			return newFeed(response, b.isRemuxed(request))
+			var packets io.Reader = response
+			if b.isRemuxed(request) {
+				packets = &remuxReader{flv: response}
+			}
+
+			return newFeed(response, packets)
 		}
 		if !http1.IsOriginFailure(err) || ctx.Err() != nil || try == maxTries {
 			return nil, err
@@ -55,16 +60,14 @@ type feed struct {
 // errFile means that a name such as cam-7.ts is a segment's. An edge cannot tell before it has seen the playlist.
 var errFile = fmt.Errorf("%w: it is a file, and no live stream", lb.ErrNotFound)
 
-func newFeed(response *http1.Response, isRemuxed bool) (edge.Feed, error) {
+// newFeed reads the response's body as MPEG-TS from packets.
+func newFeed(response *http1.Response, packets io.Reader) (edge.Feed, error) {
 	if response.Status == http.StatusOK && response.Length > 0 {
 		response.Close()
 		return nil, errFile
 	}
-	if response.Status == http.StatusOK && isRemuxed {
-		return &feed{response, splice.NewTSReader(&remuxReader{flv: response})}, nil
-	}
 	if response.Status == http.StatusOK {
-		return &feed{response, splice.NewTSReader(response)}, nil
+		return &feed{response, splice.NewTSReader(packets)}, nil
 	}
 	return nil, refusalIn(response)
 }

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/bluenviron/mediacommon/v2/pkg/formats/mpegts"
@@ -137,11 +139,11 @@ func TestLateTrackIsAnnouncedByANewVersion(t *testing.T) {
 			continue
 		}
 
-		text := fmt.Sprint(ts.Section(ts.Payload(packet))[versionAt] >> 1 & 0x1f)
+		parts := []string{strconv.Itoa(int(ts.Section(ts.Payload(packet))[versionAt] >> 1 & 0x1f))}
 		for s := range ts.Streams(ts.StreamList(ts.Payload(packet))) {
-			text += " " + s.Codec
+			parts = append(parts, s.Codec)
 		}
-		announced = append(announced, text)
+		announced = append(announced, strings.Join(parts, " "))
 	}
 
 	if want := []string{"0 H.264", "1 H.264 MP3"}; !slices.Equal(announced, want) {

@@ -22,9 +22,9 @@ import (
 
 // originPort is a port at which an origin takes clients.
 type originPort struct {
-	name  string // for people
-	addr  string // host:port
-	isSRT bool   // else it is TCP
+	name    string // for people
+	addr    string // host:port
+	network string // "tcp", or "udp" for SRT
 }
 
 // openOriginFindings warns of the origins at which a stranger gets past this peer's keys, rules and hooks.
@@ -94,7 +94,7 @@ func (c *Checker) openPorts(ctx context.Context, o lb.Origin) []string {
 	var probes errgroup.Group
 	for i, port := range ports {
 		probes.Go(func() error {
-			if addr, answers := firstToAnswerStranger(probing, port.isSRT, c.outsideAddrs(probing, port)); answers {
+			if addr, answers := firstToAnswerStranger(probing, port.network, c.outsideAddrs(probing, port)); answers {
 				open[i] = port.name + " at " + addr.String()
 			}
 
@@ -109,9 +109,14 @@ func (c *Checker) openPorts(ctx context.Context, o lb.Origin) []string {
 // portsOf leaves out the media of WebRTC, which needs a session from another port.
 func portsOf(endpoints lb.Endpoints) (ports []originPort) {
 	for _, protocol := range lb.HasURL.Protocols() {
+		network := "tcp"
+		if protocol.Has(lb.OverUDP) {
+			network = "udp"
+		}
+
 		for _, endpoint := range endpoints.Of(protocol) {
 			addr := uplink.Address(strings.TrimPrefix(endpoint, "udp://"))
-			ports = append(ports, originPort{name: protocol.String(), addr: addr, isSRT: protocol.Has(lb.OverUDP)})
+			ports = append(ports, originPort{name: protocol.String(), addr: addr, network: network})
 		}
 	}
 
@@ -129,7 +134,7 @@ func sidePortsAt(known string, sides []kind.SidePort) (ports []originPort) {
 				listener = net.JoinHostPort(originHost, number)
 			}
 
-			ports = append(ports, originPort{name: side.Name, addr: listener})
+			ports = append(ports, originPort{name: side.Name, addr: listener, network: "tcp"})
 		}
 	}
 
@@ -149,7 +154,7 @@ func (c *Checker) outsideAddrs(ctx context.Context, port originPort) (addrs []ne
 	}
 
 	own, ownUDP := c.Listeners.Addrs()
-	if port.isSRT {
+	if port.network == "udp" {
 		own = ownUDP
 	}
 

@@ -21,8 +21,12 @@ func TestEachPortThatTakesClientsIsProbed(t *testing.T) {
 	})...)
 
 	want := []originPort{
-		{"rtmp", "a:1935", false}, {"api", "a:8889", false}, {"api", "a:9997", false}, {"srt", "a:8890", true},
-		{"playback", "a:9996", false}, {"playback", "10.0.0.5:9995", false},
+		{"rtmp", "a:1935", "tcp"},
+		{"api", "a:8889", "tcp"},
+		{"api", "a:9997", "tcp"},
+		{"srt", "a:8890", "udp"},
+		{"playback", "a:9996", "tcp"},
+		{"playback", "10.0.0.5:9995", "tcp"},
 	}
 	if !slices.Equal(ports, want) {
 		t.Errorf("ports = %v; want %v", ports, want)
@@ -33,11 +37,11 @@ func TestProbeFindsThePortThatAnswers(t *testing.T) {
 	open := srttest.StartOrigin(t, srttest.OriginConfig{}).Addr()
 	closed := netip.MustParseAddrPort("127.0.0.1:1")
 
-	if _, answers := firstToAnswerStranger(t.Context(), false, []netip.AddrPort{closed}); answers {
+	if _, answers := firstToAnswerStranger(t.Context(), "tcp", []netip.AddrPort{closed}); answers {
 		t.Error("a closed port answers")
 	}
 
-	if got, _ := firstToAnswerStranger(t.Context(), true, []netip.AddrPort{closed, netip.MustParseAddrPort(open)}); got.String() != open {
+	if got, _ := firstToAnswerStranger(t.Context(), "udp", []netip.AddrPort{closed, netip.MustParseAddrPort(open)}); got.String() != open {
 		t.Errorf("SRT answers at %s; want %s", got, open)
 	}
 }

@@ -16,10 +16,10 @@ import (
 // takes packets with this time to live for those of a stranger. No system uses it by default.
 const strangerTTL = 200
 
-// firstToAnswerStranger returns the first of addrs that answers a marked probe, by SRT or else by TCP.
-func firstToAnswerStranger(ctx context.Context, isSRT bool, addrs []netip.AddrPort) (addr netip.AddrPort, answers bool) {
+// firstToAnswerStranger returns the first of addrs that answers a marked probe, by the network "tcp", or by SRT for "udp".
+func firstToAnswerStranger(ctx context.Context, network string, addrs []netip.AddrPort) (addr netip.AddrPort, answers bool) {
 	for _, addr := range addrs {
-		if probeAsStranger(ctx, isSRT, addr) == nil {
+		if probeAsStranger(ctx, network, addr) == nil {
 			return addr, true
 		}
 	}
@@ -27,13 +27,8 @@ func firstToAnswerStranger(ctx context.Context, isSRT bool, addrs []netip.AddrPo
 	return netip.AddrPort{}, false
 }
 
-func probeAsStranger(ctx context.Context, isSRT bool, addr netip.AddrPort) error {
+func probeAsStranger(ctx context.Context, network string, addr netip.AddrPort) error {
 	const anyID, mtu, window = 1, 1500, 8192
-
-	network := "tcp"
-	if isSRT {
-		network = "udp"
-	}
 
 	conn, err := (&net.Dialer{Control: markAsStranger}).DialContext(ctx, network, addr.String())
 	if err != nil {
@@ -41,7 +36,7 @@ func probeAsStranger(ctx context.Context, isSRT bool, addr netip.AddrPort) error
 	}
 	defer conn.Close()
 
-	if !isSRT {
+	if network == "tcp" {
 		return nil
 	}
 

@@ -69,7 +69,7 @@ func (a account) idAt(t *testing.T, folder string, flags ...string) string {
 	t.Helper()
 
 	dir := a.start(t, folder, flags...)
-	defer dir.Close()
+	defer func() { _ = dir.Close() }()
 
 	return dir.NodeID()
 }
@@ -101,7 +101,7 @@ func folderWithData(t *testing.T) (folder, id string) {
 
 	folder = t.TempDir()
 	dir := open(t, filepath.Join(folder, "srsx-data"))
-	defer dir.Close()
+	defer func() { _ = dir.Close() }()
 
 	return folder, dir.NodeID()
 }
