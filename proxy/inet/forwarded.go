@@ -20,7 +20,7 @@ func PeerOf(r *http.Request) netip.AddrPort {
 // ClientOf returns the address that hooks, limits, logs and the origin see for an HTTP
 // request. n are the trusted proxies. The port is 0 if a header named the client. If that name is
 // unreadable, the address is 0.0.0.0. So it is behind a web server on this host that is not trusted, because
-// a rule for this host must not admit that server's clients.
+// a rule for this host must not admit that server's clients. If that server calls by IPv6, the address is ::.
 func (n Networks) ClientOf(r *http.Request) netip.AddrPort {
 	peer := PeerOf(r)
 	if hops := n.trustedHops(r.Header, peer.Addr()); len(hops) > 0 {
@@ -28,11 +28,14 @@ func (n Networks) ClientOf(r *http.Request) netip.AddrPort {
 	}
 
 	isUntrustedLocally := peer.Addr().IsLoopback() && !n.Contains(peer.Addr())
-	if isUntrustedLocally && IsForwarded(r) {
+	switch {
+	case !isUntrustedLocally || !IsForwarded(r):
+		return peer
+	case peer.Addr().Is6():
+		return netip.AddrPortFrom(netip.IPv6Unspecified(), 0)
+	default:
 		return netip.AddrPortFrom(netip.IPv4Unspecified(), 0)
 	}
-
-	return peer
 }
 
 // CallerOf is [Networks.ClientOf] for a caller whose address gives it a right. It fails closed: if a request was
@@ -123,8 +126,7 @@ type Header interface {
 }
 
 // SetForwarded writes the client's address into h, the header of the request to the origin
-// that r becomes. Each list begins with the client, since SRS reads the first entry. An untrusted proxy is
-// that client, also on this host: an origin may bind a session to one address, with or without such headers.
+// that r becomes. Each list begins with [Networks.ClientOf], since SRS reads the first entry.
 func (n Networks) SetForwarded(h Header, r *http.Request) {
 	peer := PeerOf(r).Addr()
 	isTrusted := n.Contains(peer)
@@ -134,6 +136,7 @@ func (n Networks) SetForwarded(h Header, r *http.Request) {
 		h.Del("X-Forwarded-Proto")
 	}
 	hops := append(n.trustedHops(r.Header, peer), peer)
+	hops[0] = n.ClientOf(r).Addr()
 	list := joinHops(hops, netip.Addr.String)
 	client, _, _ := strings.Cut(list, ",")
 	h.Set("X-Real-Ip", client)

@@ -108,6 +108,7 @@ func (f *modelFleet) newPeer(name string) *modelPeer {
 	if f.lan != nil {
 		p.host = f.lan.Host(f.t)
 		p.options.Host = p.host
+		p.options.Flags = append(p.options.Flags, "-encrypt", strings.Repeat("A", 43)+"=") // so that a new host may join
 	}
 
 	return p

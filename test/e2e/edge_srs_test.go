@@ -41,7 +41,7 @@ func TestEdgeServesFLVAsSRSDoes(t *testing.T) {
 		_, _ = io.Copy(io.Discard, response.Body)
 		_ = response.Body.Close()
 	}
-	if asked := len(origin.Seen("play")) - before; asked != 1 {
-		t.Errorf("a refusing origin was asked %d times; want once", asked)
+	if asked := len(origin.Seen("play")) - before; asked != 2 {
+		t.Errorf("a refusing origin was asked %d times; want once for all viewers, and once for this one", asked)
 	}
 }

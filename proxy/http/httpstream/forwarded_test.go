@@ -40,12 +40,12 @@ func TestOriginSeesTheRealClient(t *testing.T) {
 			"10.0.0.0/8", get + "X-Forwarded-For: 192.0.2.1\r\nX-Real-IP: 192.0.2.1\r\nForwarded: for=192.0.2.1\r\n" +
 				"X-Forwarded-Host: evil\r\nX-Forwarded-Proto: https\r\n",
 			"0.0.0.0:",
-			[5]string{"127.0.0.1", "127.0.0.1", "", "h", "http"},
+			[5]string{"0.0.0.0", "0.0.0.0", "", "h", "http"},
 		},
 		"an untrusted client's headers, named as of one connection": {
 			"", get + "Connection: X-Forwarded-For, X-Real-IP\r\nX-Forwarded-For: 192.0.2.1\r\n",
 			"0.0.0.0:",
-			[5]string{"127.0.0.1", "127.0.0.1", "", "h", "http"},
+			[5]string{"0.0.0.0", "0.0.0.0", "", "h", "http"},
 		},
 		"a trusted proxy": {
 			"127.0.0.1", get + "X-Forwarded-For: 192.0.2.1\r\nX-Forwarded-Host: cdn.example.com\r\nX-Forwarded-Proto: https\r\n",

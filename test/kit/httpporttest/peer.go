@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"net/netip"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -19,6 +20,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy/http/hls"
 	"srsx/proxy/http/httpstream"
+	"srsx/proxy/inet"
 	"srsx/proxy/ratelimit"
 	"srsx/proxy/session/routing"
 	"srsx/proxy/transport/http1"
@@ -243,6 +245,8 @@ func InEachRole(t *testing.T, serve http.HandlerFunc, change func(*httpstream.Co
 					c.NodeID = role
 					if role == "edge" {
 						Caching(c)
+					} else if roles == "proxy+edge" {
+						c.Trusted = inet.Networks{netip.MustParsePrefix("127.0.0.1/32")} // as the manual asks for an edge on this host
 					}
 					if change != nil {
 						change(c)
