@@ -46,7 +46,7 @@ func TestAdoptKeepsTheAddressesOfMediaMTX(t *testing.T) {
 			},
 			origin: []string{`rtmpEncryption: "no" hlsEncryption: false`},
 		},
-		{name: "all sites", text: "paths:\nhlsAllowOrigins: ['*']\nwebrtcAllowOrigin: '*'", peer: []string{"!strict-cors", "api-needs-login: true"}},
+		{name: "all sites", text: "paths:\nhlsAllowOrigins: ['*']\nwebrtcAllowOrigin: '*'", peer: []string{"!strict-cors"}},
 		{name: "one site", text: "paths:\nwebrtcAllowOrigins: [https://a.example]", peer: []string{"strict-cors: true"}},
 		{name: "no site", text: "paths:\nhlsAllowOrigins: []", peer: []string{"strict-cors: true"}},
 		{name: "TURN", text: "paths:\nwebrtcICEServers2: [{url: 'turn:a'}]", report: []string{"TURN servers"}},

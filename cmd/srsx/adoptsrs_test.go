@@ -36,7 +36,7 @@ func TestAdoptKeepsTheAddressesOfSRS(t *testing.T) {
 			text: `listen 1935; http_server { enabled on; https { enabled on; } }
 				http_api { https { enabled on; } auth { enabled on; username admin; password "a#b;c"; } }`,
 			peer: []string{
-				"http: [8080, 8088] api: 1990", "cert: DIR/conf/server.crt cert-key: DIR/conf/server.key tls-only: api", `origin-api-auth: "admin:a#b;c" api-needs-login: true`,
+				"http: [8080, 8088] api: 1990", "cert: DIR/conf/server.crt cert-key: DIR/conf/server.key tls-only: api", `origin-api-auth: "admin:a#b;c"`,
 			},
 			origin: []string{"!https", "enabled on; listen 127.0.0.1:21985;", "username admin;"},
 		},

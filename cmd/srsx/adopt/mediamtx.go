@@ -51,7 +51,6 @@ func (p *plan) adoptMediaMTX() error {
 	}
 
 	f.settings.add("origin-pages", "true")
-	f.settings.add("api-needs-login", "true") // MediaMTX had no API at that port
 	if f.refusesOtherSites("hls") || f.refusesOtherSites("webrtc") {
 		f.settings.add("strict-cors", "true")
 	}

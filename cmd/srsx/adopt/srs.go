@@ -330,7 +330,6 @@ func (s *srsPlanner) carryLogin(port string) error {
 	}
 
 	s.settings.add("origin-api-auth", login)
-	s.settings.add("api-needs-login", "true")
 	s.note("The peer answers /api/v1/versions without the login. It tells only its own version there.", "If a program tests its login there, let it ask /api/v1/streams.")
 
 	return nil

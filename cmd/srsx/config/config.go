@@ -127,7 +127,7 @@ type Config struct {
 	Upstream      []string       `flag:"upstream" env:"PROXY_UPSTREAM" as:"hosts" help:"comma-separated peers to pull from; tls://HOST encrypts the link, and HOST?http=443&api=8443 names other ports"`
 	UpstreamToken string         `flag:"upstream-token" env:"PROXY_UPSTREAM_TOKEN" as:"secret" help:"token with the role edge at -upstream, whose rules, keys and hooks then decide on this edge's clients"`
 	UpstreamCA    string         `flag:"upstream-ca" env:"PROXY_UPSTREAM_CA" reload:"true" help:"CA certificates (PEM) to trust for a tls:// upstream, and for origins with tls: true (default: the system's)"`
-	UpstreamQuery string         `flag:"upstream-query" env:"PROXY_UPSTREAM_QUERY" as:"secret" help:"query that an edge or a channel sends upstream, such as token=abc; viewer: the first viewer's query"`
+	UpstreamQuery string         `flag:"upstream-query" env:"PROXY_UPSTREAM_QUERY" as:"secret" help:"query that an edge or a channel sends upstream in place of any viewer's, such as token=abc"`
 	EdgeCache     int64          `flag:"edge-cache" env:"PROXY_EDGE_CACHE" as:"size" help:"size of the HLS cache, such as 1GB; off: every request reaches the origin (default: 256MB, off for role proxy)"`
 	EdgeCacheDir  string         `flag:"edge-cache-dir" env:"PROXY_EDGE_CACHE_DIR" help:"directory for cached HLS segments (default: memory)"`
 	EdgeMerge     time.Duration  `flag:"edge-merge" env:"PROXY_EDGE_MERGE" default:"63ms" help:"how long an edge batches media for viewers; 0: lowest latency, 350ms: least CPU"`

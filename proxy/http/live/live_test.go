@@ -57,8 +57,8 @@ func TestLiveFLVPassesTagByTag(t *testing.T) {
 	if seen.URL.RawQuery != "token=a%2Bb&x" {
 		t.Errorf("origin saw query %q; want it unchanged", seen.URL.RawQuery)
 	}
-	if got := seen.Header.Get("X-Forwarded-For"); got != "127.0.0.1" {
-		t.Errorf("origin saw X-Forwarded-For %q; want the client's, not what a stranger claims", got)
+	if got := seen.Header.Get("X-Forwarded-For"); got != "0.0.0.0" {
+		t.Errorf("origin saw X-Forwarded-For %q; want no address from a web server that is not trusted", got)
 	}
 	if got := seen.Header.Get(hop.Header); got != "n1" {
 		t.Errorf("hop mark = %q; want n1", got)
