@@ -22,9 +22,8 @@ import (
 	"srsx/test/kit/peertest"
 )
 
-// A peer lets an address that has shown the key fetch segments without it. So the clients that
-// have the key come from another address than those that do not. SRT clients cannot choose their
-// address, but they ask for other streams.
+// The clients that have the key come from another address than those that do not, so that a rule can tell
+// them apart. SRT clients cannot choose their address, but they ask for other streams.
 var (
 	stranger  = &net.Dialer{}
 	keyHolder = &net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 2)}}

@@ -124,6 +124,12 @@ func (o *origin) learnFiles(t *testing.T, s stream) {
 		targets, _ = o.followPlaylist(t.Context(), o.Ports, s)
 		return targets != nil
 	})
+
+	// Newer MediaMTX serves no segment without a session of that very stream, so no spelling can reach one.
+	if strings.Contains(targets[len(targets)-1], "session=") {
+		o.protocols = slices.DeleteFunc(slices.Clone(o.protocols), func(p *protocol) bool { return p.segment })
+	}
+
 	for _, target := range targets {
 		target, _, _ = strings.Cut(target, "?")
 		o.hls[s] = append(o.hls[s], strings.TrimPrefix(target, "/"+s.address(hlsPlaylist).path()))
