@@ -74,6 +74,9 @@ func testRole(t *testing.T, binary string, p product, r role, counts *row) {
 		generated = append(generated, planned.generated(via, t.Name(), *seed, *spellings)...)
 	}
 	attempts := slices.Concat(shuffled(fixed), shuffled(generated))
+	if r.open == publish { // Blackmagic's key makes a player a valid encoder, whose end would hold the next guests back
+		attempts = slices.DeleteFunc(attempts, func(a *attempt) bool { return strings.Contains(fmt.Sprint(a.fields), "bmd_uuid") })
+	}
 	if *only != "" {
 		attempts = slices.DeleteFunc(attempts, func(a *attempt) bool { return a.id != *only })
 	}
