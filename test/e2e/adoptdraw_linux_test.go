@@ -176,7 +176,7 @@ func (c drawnClient) excuses(wasServed bool) (words []string) {
 	add(c.isHTTP() && c.header != "" && (wasServed || !isLocal), "SRS believed X-Forwarded-For from any host")
 
 	add(wasServed && isLocal && c.login != annasLogin, "Programs on this host now need the same login")
-	add(wasServed && c.protocol == "api" && (!isLocal || c.header+c.host != ""), "SRS's API had no login")
+	add(wasServed && c.protocol == "api", "SRS's API had no login")
 	add(isLocal && c.isHTTP() && c.header == "X-Real-IP", "from there also X-Real-IP")
 	add(wasServed && c.asksAnotherVHost(), "must pass the rules of both")
 

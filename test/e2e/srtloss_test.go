@@ -122,25 +122,17 @@ func TestSRTFilesArriveWhole(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, options := range []string{"", "&passphrase=correct-horse&pbkeylen=32"} {
-		inbox := t.TempDir()
-		out := filepath.Join(inbox, srttest.Publish("live/in")) // the receiver names the file after the stream id
-		if err := os.Mkdir(filepath.Dir(out), 0o700); err != nil {
-			t.Fatal(err)
-		}
-
-		port := peertest.FreePort(t) // the TCP port answers the liveness check
+		out := filepath.Join(t.TempDir(), "in") // the receiver's stream id is the name of its file
+		port := peertest.FreePort(t)            // the TCP port answers the liveness check
 		tcp := srttest.StartOrigin(t, srttest.OriginConfig{}).TCP()
-		receiver := peertest.Run(t, peertest.Command{
-			Path: toolPath(t, "srt-file-transmit"), Args: []string{"srt://127.0.0.1:" + port + "?mode=listener" + options, "file://" + inbox + "/"},
+		sender := peertest.Run(t, peertest.Command{
+			Path: toolPath(t, "srt-file-transmit"), Args: []string{"file://" + filepath.Join(dir, "in"), "srt://127.0.0.1:" + port + "?mode=listener" + options},
 		})
-		peer := peertest.Start(t, peertest.Options{
-			Flags:  []string{"-srt-default-mode", "publish"},
-			Config: fmt.Sprintf("origins: [{id: files, rtmp: [%q], srt: [\"127.0.0.1:%s\"]}]\n", tcp, port),
-		})
+		peer := peertest.Start(t, peertest.Options{Config: fmt.Sprintf("origins: [{id: files, rtmp: [%q], srt: [\"127.0.0.1:%s\"]}]\n", tcp, port)})
 		peer.AwaitOrigins(t, 1)
-		peertest.Shell(t, dir, toolPath(t, "srt-file-transmit")+" file://"+filepath.Join(dir, "in")+" 'srt://"+peer.SRT+"?streamid=in"+options+"'")
-		if code := receiver.Code(t, 30*time.Second); code != 0 {
-			t.Errorf("receiver ended with %d:\n%s", code, receiver.Output())
+		peertest.Shell(t, dir, toolPath(t, "srt-file-transmit")+" 'srt://"+peer.SRT+"?streamid=in"+options+"' file://"+filepath.Dir(out)+"/")
+		if code := sender.Code(t, 30*time.Second); code != 0 {
+			t.Errorf("sender ended with %d:\n%s", code, sender.Output())
 		}
 		got, err := os.ReadFile(out)
 		if err != nil || sha256.Sum256(got) != want {
