@@ -83,6 +83,8 @@ func TestOriginGetsTheRTMPAddressThatThePeerHasRead(t *testing.T) {
 
 		{origins: mtx, sent: "rtmp://h/cam?user=a|cam?user=a|", want: "rtmp://h/cam?user=a|cam?user=a|"},
 		{origins: mtx, sent: "rtmp://h/cam?user=a|cam?user=a|y", want: "rtmp://h/cam|cam|y?user=a"},
+		{origins: mtx, sent: "rtmp://h/live/cam?t=a+b|live/cam?t=a+b|c/d==", want: "rtmp://h/live|live|cam?t=a+b%2Fc%2Fd=="},
+		{origins: mtx, sent: "rtmp://h/cam?t=a|cam?t=a|b&e=1", want: "rtmp://h/cam?t=a%2Fb&e=1|cam?t=a%2Fb&e=1|"},
 		{origins: mtx, sent: "rtmp://h||cam?user=a", want: "rtmp://h/cam?user=a|cam?user=a|"},
 		{origins: nginx, sent: "rtmp://h/live/cam?k=v|live|cam", want: "rtmp://h/live?k=v|live?k=v|cam"},
 		{origins: nginx, sent: "rtmp://h/live|live|?k=v", want: "rtmp://h/live|live|?k=v"},

@@ -57,11 +57,16 @@ func (a RTMP) split(v VHosts) (p rtmpParts, err error) {
 	}
 
 	p.host, p.app, p.appQuery = a.hostAndApp(v)
+	if p.appQuery != "" && v.endsAToken(a.Name) {
+		p.appQuery += "/" + a.Name
+		a.Name = ""
+	}
+
 	p.name, p.nameQuery = splitQuery(a.Name)
 	p.name = cleanPath(p.name)
 	hasOwnName := p.name != ""
 
-	if before, last, found := strings.CutLast(p.appQuery, "/"); found && !hasOwnName && !strings.Contains(p.app, "/") {
+	if before, last, found := strings.CutLast(p.appQuery, "/"); found && !hasOwnName && !strings.Contains(p.app, "/") && !v.endsAToken(last) {
 		name, own := splitQuery(last) // rtmp://host/app?k=v/name
 		p.name = cleanPath(name)
 		p.appQuery = before
@@ -86,6 +91,14 @@ func (a RTMP) split(v VHosts) (p rtmpParts, err error) {
 	}
 
 	return p, nil
+}
+
+// endsAToken reports whether a name is the rest of the app's parameters. ffmpeg cuts its address at a slash even
+// within a token, as in live/cam?token=ab/cd==. MediaMTX has no name with "=".
+func (v VHosts) endsAToken(name string) bool {
+	path, _ := splitQuery(name)
+
+	return v.fleet().Known.OnePartPaths && strings.Contains(path, "=")
 }
 
 // hostAndApp reads connect. If its tcUrl and its app differ, the one counts that the origins read by themselves.

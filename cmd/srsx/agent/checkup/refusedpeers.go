@@ -26,7 +26,7 @@ func (c *Checker) refusedPeerFindings() (findings []doctor.Finding) {
 			}
 		}
 
-		do := fmt.Sprintf("if that host is yours, add the line `retry-join: [%s]` to the peer's file; until its next start, run srsx join %s there",
+		do := fmt.Sprintf("if that host is yours, put `retry-join: [%s]` into the peer's file, in place of any such line; until its next start, run srsx join %s there",
 			strings.Join(seeds, ", "), host)
 		findings = append(findings, doctor.Warning("join", host.String()+" may not join: it has no cluster key, and is not named in -retry-join", do))
 	}
