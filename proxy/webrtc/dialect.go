@@ -70,16 +70,17 @@ func (s *Server) forwardOffer(ctx context.Context, permit *proxy.Permit, r *http
 	}
 	r = r.Clone(ctx)
 	r.Header.Set("Content-Type", "application/json")
-	resp, err := s.forward(ctx, permit, r, o, jsonPaths[c.publish], query, message.withSDP(offer))
+	resp, err := s.forward(ctx, permit, r, o, jsonPath(c.publish), query, message.withSDP(offer))
 	if err != nil || !resp.ok() {
 		return resp, err
 	}
 	return resp, resp.translate(relay.SessionKind(c.publish), offer)
 }
 
-// jsonPaths has the paths of SRS's JSON API, by whether the client publishes. Without the final slash SRS answers 302,
-// which clients follow with GET or not at all.
-var jsonPaths = map[bool]string{true: "/rtc/v1/publish/", false: "/rtc/v1/play/"}
+// jsonPath returns a path of SRS's JSON API. Without the final slash SRS answers 302, which clients follow with GET or not at all.
+func jsonPath(publish bool) string {
+	return map[bool]string{true: "/rtc/v1/publish/", false: "/rtc/v1/play/"}[publish]
+}
 
 // streamURLOf returns the streamurl for the host and the query that an origin would get by WHIP.
 func (s *Server) streamURLOf(host, query string) (string, error) {

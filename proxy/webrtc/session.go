@@ -202,7 +202,7 @@ func (s *Server) originTarget(o *offer, origin lb.Origin, d kind.Dialect) endpoi
 	query := s.config.VHosts.OriginWHIPQuery(withoutReserved(o.request.URL.RawQuery))
 
 	if o.jsonAPI {
-		return endpoint{jsonPaths[o.publish], query}
+		return endpoint{jsonPath(o.publish), query}
 	}
 
 	path, queryOfSRS := pathOfSRS(direction, o.target.Upstream, query)
