@@ -26,7 +26,7 @@ func TestUpgradeFromAReleaseWithKeysAndChannels(t *testing.T) {
 	t.Parallel()
 	heavy(t)
 
-	for _, release := range []string{"c0983238", "9223dada", "f294de40", "6ce90a8d"} {
+	for _, release := range []string{"c0983238", "9223dada", "f294de40", "6ce90a8d", "7b0e9835"} {
 		for _, backend := range []string{"raft", "redis"} {
 			t.Run(release+" "+backend, func(t *testing.T) { upgradeKeepsKeysAndChannels(t, release, backend) })
 		}

@@ -14,7 +14,7 @@ const FirstRelease = "43150e2"
 
 // Releases returns the commits whose formats or protocols differ, oldest first.
 func Releases() []string {
-	return []string{FirstRelease, "8bcdebe", "7d07a8b", "c0983238", "9223dada", "f294de40", "6ce90a8d"}
+	return []string{FirstRelease, "8bcdebe", "7d07a8b", "c0983238", "9223dada", "f294de40", "6ce90a8d", "7b0e9835"}
 }
 
 // building keeps parallel tests from building the same commit twice.
