@@ -29,6 +29,8 @@ type udpKind struct {
 	size int // of a datagram, in bytes
 	// header writes the protocol header with the receiver's ID.
 	header func(b []byte, id uint32, number uint64)
+	// feedback turns a header into that of a control packet, because a peer drops media against the direction.
+	feedback func(b []byte)
 	// answer returns the origin's reply to a control packet. It may be nil.
 	answer func(p []byte) []byte
 	// joins returns a function that connects a client to the peer.
@@ -37,8 +39,8 @@ type udpKind struct {
 
 func udpKinds() []udpKind {
 	return []udpKind{
-		{"SRT", 1332, srtHeader, srtAnswer, joinSRT}, // seven packets of TS
-		{"WebRTC", 1212, rtpHeader, nil, joinWebRTC},
+		{"SRT", 1332, srtHeader, srtFeedback, srtAnswer, joinSRT}, // seven packets of TS
+		{"WebRTC", 1212, rtpHeader, rtpFeedback, nil, joinWebRTC},
 	}
 }
 
@@ -52,6 +54,18 @@ func rtpHeader(b []byte, id uint32, number uint64) {
 	b[0], b[1] = 0x80, 96
 	binary.BigEndian.PutUint16(b[2:], uint16(number))
 	binary.BigEndian.PutUint32(b[8:], id)
+}
+
+func srtFeedback(b []byte) {
+	const keepalive = 1<<31 | 1<<16
+
+	binary.BigEndian.PutUint32(b, keepalive)
+}
+
+func rtpFeedback(b []byte) {
+	const receiverReport = 201
+
+	b[1] = receiverReport
 }
 
 // originCookie is the SYN cookie in the origin's induction response.

@@ -123,6 +123,9 @@ func (l *lane) send(set *mmsg, f *udpFlow, d direction, datagrams int) {
 	for i := range datagrams {
 		b := set.buffers[i][:l.row.kind.size]
 		l.row.kind.header(b, id, w.sent)
+		if d != l.row.to {
+			l.row.kind.feedback(b)
+		}
 		mark(b, f.id, w.sent, now)
 		w.sent++
 		set.vectors[i].SetLen(len(b))
