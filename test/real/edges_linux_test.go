@@ -59,7 +59,8 @@ func TestEdgesOnTheInternet(t *testing.T) {
 	n.awaitEdgeOf(ticket, 1, first)
 	players.require(concertWidth, concertHertz)
 
-	page.requireNoStill(2*time.Second, func() { n.command(0, nil, "key", "revoke", leaked.ID) })
+	// The lost edge cannot confirm it.
+	page.requireNoStill(2*time.Second, func() { n.command(0, nil, "key", "revoke", "-strict=false", leaked.ID) })
 	if left := n.peersOf(leaked); len(left) > 0 {
 		t.Errorf("the revoked key still has sessions at %q", left)
 	}
