@@ -12,7 +12,7 @@ import (
 
 // Without a cluster key, gossip decides which hosts may take part. This file connects the cluster port to it.
 
-// RefusedHosts returns the hosts that lately wanted to take part without the key, and that nobody has named.
+// RefusedHosts returns the hosts that were recently refused because they have no key and are not listed.
 func (p *Peer) RefusedHosts() []netip.Addr { return p.gossip.RefusedHosts() }
 
 // TrustsOtherHosts reports whether this peer believes other hosts by their addresses alone.

@@ -135,7 +135,7 @@ func (g *Gossip) lookUpSeeds(ctx context.Context) {
 		return
 	}
 
-	found, _ := resolve(context.WithoutCancel(ctx), g.cfg.lookup, g.namedHosts(), 0) // a name that fails admits nobody
+	found, _ := resolve(context.WithoutCancel(ctx), g.cfg.lookup, g.namedHosts(), 0) // a failed lookup adds no address
 	g.hosts.lookedUp = time.Now()
 
 	g.hosts.mu.Lock()

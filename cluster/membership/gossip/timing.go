@@ -33,7 +33,7 @@ const (
 	refusalTTL         = time.Minute      // after this time Why no longer reports a refusal
 	refusalLogInterval = refusalTTL       // between two lines about one refused peer
 	namesakeTTL        = 12 * time.Second // longer than a round of joins with a silent seed
-	// An operator who has seen a join fail needs some minutes to ask the other end.
+	// Long enough to run srsx status here after a join has failed at another host.
 	refusedHostTTL = 5 * time.Minute
 	inviteTTL      = refusedHostTTL
 	labelTimeout   = 2 * time.Second // for the first bytes from an unknown host

@@ -92,7 +92,7 @@ func (r *Registrar) isKnownBehindNAT(claimed lb.Origin, from Caller) bool {
 	return ok && sameAddresses(origin.Origin, claimed)
 }
 
-// refuseStranger returns the refusal of a host that nobody has named, with the line that names it.
+// refuseStranger returns the error for a host that is not listed, with the setting that would admit it.
 func (r *Registrar) refuseStranger(rules *Rules, beat Heartbeat, from Caller) error {
 	const setToken = "set register-token, and end heartbeat.url in srs.conf with /TOKEN"
 

@@ -167,7 +167,7 @@ func checkIsNew(c *config.Config, usual string) error {
 	}
 
 	joinsOnly := len(c.Join)+len(c.RetryJoin) > 0 && c.BootstrapExpect == 0
-	if joinsOnly || c.IsEdgeWithToken() { // it serves nobody before it has the keys of others
+	if joinsOnly || c.IsEdgeWithToken() { // it takes no clients until it has the keys from other peers
 		return nil
 	}
 
