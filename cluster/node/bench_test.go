@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"srsx/cluster/clustertest"
+	"srsx/test/kit/clustertest"
 )
 
 // BenchmarkPropose measures new placements in three durable nodes in one process.

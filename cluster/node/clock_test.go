@@ -5,8 +5,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"srsx/cluster/clustertest"
 	"srsx/cluster/node"
+	"srsx/test/kit/clustertest"
 )
 
 func TestNewLeaderContinuesTheTimeOfTheLog(t *testing.T) {

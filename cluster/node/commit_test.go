@@ -6,8 +6,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"srsx/cluster/clustertest"
 	"srsx/cluster/node"
+	"srsx/test/kit/clustertest"
 	"srsx/test/kit/waittest"
 )
 

@@ -7,8 +7,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"srsx/cluster/clustertest"
 	"srsx/cluster/node"
+	"srsx/test/kit/clustertest"
 	"srsx/test/kit/proxytest"
 	"srsx/test/kit/waittest"
 )

@@ -13,8 +13,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"srsx/cluster/clustertest"
 	"srsx/cluster/node"
+	"srsx/test/kit/clustertest"
 )
 
 const kindTrial = 14

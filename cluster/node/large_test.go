@@ -10,8 +10,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"srsx/cluster/clustertest"
 	"srsx/cluster/node"
+	"srsx/test/kit/clustertest"
 	"srsx/test/kit/waittest"
 )
 

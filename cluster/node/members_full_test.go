@@ -7,7 +7,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"srsx/cluster/clustertest"
+	"srsx/test/kit/clustertest"
 )
 
 func TestChurn(t *testing.T) {

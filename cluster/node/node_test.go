@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"srsx/cluster/clustertest"
 	"srsx/cluster/node"
 	"srsx/fsm"
+	"srsx/test/kit/clustertest"
 	"srsx/test/kit/waittest"
 )
 

@@ -6,8 +6,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"srsx/cluster/clustertest"
 	"srsx/cluster/node"
+	"srsx/test/kit/clustertest"
 )
 
 func defaultTimeouts(_ *clustertest.Peer, c *node.Config) { c.Multiplier = 1 }

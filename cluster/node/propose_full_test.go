@@ -6,7 +6,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"srsx/cluster/clustertest"
+	"srsx/test/kit/clustertest"
 )
 
 func TestLeaderDeathLosesNothingAcknowledged(t *testing.T) {

@@ -15,9 +15,9 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"srsx/cluster/clustertest"
 	"srsx/cluster/node"
 	"srsx/fsm"
+	"srsx/test/kit/clustertest"
 	"srsx/test/kit/waittest"
 )
 

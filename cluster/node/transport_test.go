@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"srsx/cluster/clustertest"
+	"srsx/test/kit/clustertest"
 	"srsx/test/kit/waittest"
 )
 

@@ -13,7 +13,7 @@ import (
 	"srsx/cluster/redislog"
 	"srsx/fsm"
 	"srsx/lb"
-	"srsx/lb/lbtest"
+	"srsx/test/kit/lbtest"
 	"srsx/test/kit/proxytest"
 	"srsx/test/kit/redistest"
 	"srsx/test/kit/waittest"

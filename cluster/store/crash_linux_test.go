@@ -16,7 +16,7 @@ import (
 	"strings"
 	"testing"
 
-	"srsx/cluster/internal/disktest"
+	"srsx/test/kit/disktest"
 )
 
 var (

@@ -15,7 +15,7 @@ import (
 	"github.com/hashicorp/raft"
 	"go.etcd.io/bbolt"
 
-	"srsx/cluster/internal/disktest"
+	"srsx/test/kit/disktest"
 )
 
 // sampleLog is a log file with some history, and its expected content.

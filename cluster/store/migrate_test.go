@@ -10,7 +10,7 @@ import (
 	"slices"
 	"testing"
 
-	"srsx/cluster/internal/disktest"
+	"srsx/test/kit/disktest"
 )
 
 // The fixture is the directory of release 43150e2, copied while the store was open, as kill -9

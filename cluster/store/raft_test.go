@@ -11,7 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"srsx/cluster/internal/disktest"
+	"srsx/test/kit/disktest"
 	"srsx/test/kit/waittest"
 )
 

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"testing"
 
-	"srsx/cluster/internal/disktest"
+	"srsx/test/kit/disktest"
 )
 
 // fileOp is one operation on the files in a directory.

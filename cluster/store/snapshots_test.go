@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"srsx/cluster/internal/disktest"
+	"srsx/test/kit/disktest"
 )
 
 func TestUnfinishedSnapshotIsRemoved(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 	"go.etcd.io/bbolt"
 
-	"srsx/cluster/internal/disktest"
+	"srsx/test/kit/disktest"
 )
 
 func open(t *testing.T, dir string) *Store {

@@ -9,7 +9,7 @@ import (
 
 	"srsx/lb"
 	"srsx/lb/group"
-	"srsx/lb/group/grouptest"
+	"srsx/test/kit/grouptest"
 )
 
 const callDouble = group.Call[int, int]("double")

@@ -8,9 +8,9 @@ import (
 
 	"srsx/fsm"
 	"srsx/lb"
-	"srsx/lb/lbtest"
 	"srsx/lb/liveness"
 	"srsx/lb/local"
+	"srsx/test/kit/lbtest"
 	"srsx/test/kit/proxytest"
 )
 

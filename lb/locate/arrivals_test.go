@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"srsx/lb"
-	"srsx/lb/group/grouptest"
 	"srsx/lb/locate"
+	"srsx/test/kit/grouptest"
 )
 
 func TestEdgeAtWhichNoViewerArrivesIsSparedAndTriedAgain(t *testing.T) {

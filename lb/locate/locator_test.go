@@ -12,8 +12,8 @@ import (
 
 	"srsx/lb"
 	"srsx/lb/group"
-	"srsx/lb/group/grouptest"
 	"srsx/lb/locate"
+	"srsx/test/kit/grouptest"
 )
 
 // run starts a peer. One whose name has one letter is an edge.

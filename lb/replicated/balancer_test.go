@@ -13,9 +13,9 @@ import (
 
 	"srsx/fsm"
 	"srsx/lb"
-	"srsx/lb/lbtest"
 	"srsx/lb/liveness"
 	"srsx/lb/replicated"
+	"srsx/test/kit/lbtest"
 	"srsx/test/kit/proxytest"
 	"srsx/test/kit/waittest"
 )

@@ -10,14 +10,14 @@ import (
 	"testing/synctest"
 	"time"
 
-	"srsx/cluster/clustertest"
 	"srsx/cluster/node"
 	"srsx/fsm"
 	"srsx/lb"
 	"srsx/lb/group"
-	"srsx/lb/lbtest"
 	"srsx/lb/liveness"
 	"srsx/lb/replicated"
+	"srsx/test/kit/clustertest"
+	"srsx/test/kit/lbtest"
 	"srsx/test/kit/waittest"
 )
 

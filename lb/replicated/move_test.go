@@ -13,7 +13,7 @@ import (
 
 	"srsx/fsm"
 	"srsx/lb"
-	"srsx/lb/lbtest"
+	"srsx/test/kit/lbtest"
 )
 
 func publisher(name string) lb.Want {

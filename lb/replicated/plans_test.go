@@ -10,7 +10,7 @@ import (
 
 	"srsx/fsm"
 	"srsx/lb"
-	"srsx/lb/lbtest"
+	"srsx/test/kit/lbtest"
 )
 
 // busyOrigin has twelve streams with changing bit rates on the origin a, published at two peers. The

@@ -13,8 +13,8 @@ import (
 
 	"srsx/fsm"
 	"srsx/lb"
-	"srsx/lb/lbtest"
 	"srsx/lb/replicated"
+	"srsx/test/kit/lbtest"
 )
 
 // measure runs a peer's meters until the test ends.

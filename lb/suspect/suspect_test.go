@@ -13,8 +13,8 @@ import (
 
 	"srsx/fsm"
 	"srsx/lb"
-	"srsx/lb/lbtest"
 	"srsx/lb/local"
+	"srsx/test/kit/lbtest"
 )
 
 // fleet is a balancer with eight origins, and encoders that follow their placements.

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"srsx/lb"
-	"srsx/lb/group/grouptest"
 	"srsx/proxy"
 	"srsx/proxy/admin"
 	"srsx/proxy/session/routing"
+	"srsx/test/kit/grouptest"
 	"srsx/test/kit/routertest"
 )
 

@@ -12,13 +12,13 @@ import (
 
 	"srsx/lb"
 	"srsx/lb/group"
-	"srsx/lb/group/grouptest"
 	"srsx/proxy"
 	"srsx/proxy/admin"
 	"srsx/proxy/admin/doctor"
 	"srsx/proxy/admin/peers"
 	"srsx/proxy/session/routing"
 	"srsx/proxy/session/sessions"
+	"srsx/test/kit/grouptest"
 )
 
 // twoPeers sets up p and q with one session of live/cam each. A third peer, r, never answers.

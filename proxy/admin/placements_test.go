@@ -8,11 +8,11 @@ import (
 	"testing"
 
 	"srsx/lb"
-	"srsx/lb/group/grouptest"
 	"srsx/proxy"
 	"srsx/proxy/admin"
 	"srsx/proxy/session/routing"
 	"srsx/proxy/session/sessions"
+	"srsx/test/kit/grouptest"
 )
 
 func TestPlacementsAreListedInPages(t *testing.T) {

@@ -12,12 +12,12 @@ import (
 
 	"srsx/fsm"
 	"srsx/lb"
-	"srsx/lb/group/grouptest"
 	"srsx/lb/local"
 	"srsx/proxy"
 	"srsx/proxy/admin"
 	"srsx/proxy/session/routing"
 	"srsx/proxy/session/sessions"
+	"srsx/test/kit/grouptest"
 )
 
 func TestTrafficHistoryIsBoundedAndSummed(t *testing.T) {

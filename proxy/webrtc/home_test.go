@@ -7,10 +7,10 @@ import (
 	"testing"
 
 	"srsx/lb/group"
-	"srsx/lb/group/grouptest"
 	"srsx/proxy"
 	"srsx/proxy/session/sessions"
 	"srsx/proxy/webrtc"
+	"srsx/test/kit/grouptest"
 	"srsx/test/kit/waittest"
 )
 

@@ -210,7 +210,7 @@ func TestWrongArrowsAreFound(t *testing.T) {
 		{name: "proxy/session/failover/x.go", dir: "proxy/session/failover", imports: []string{"os"}},
 		{name: "lb/x.go", dir: "lb", imports: []string{"github.com/hashicorp/raft"}},
 		{name: "proxy/x.go", dir: "proxy", imports: []string{"srsx/test/kit/origintest"}},
-		{name: "cmd/srsx/x.go", dir: "cmd/srsx", imports: []string{"srsx/cluster/clustertest"}},
+		{name: "cmd/srsx/x.go", dir: "cmd/srsx", imports: []string{"srsx/test/kit/clustertest"}},
 		{name: "cluster/x.go", dir: "cluster", imports: []string{"testing/synctest"}},
 	} {
 		if len(violations([]file{f})) == 0 {

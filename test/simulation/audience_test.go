@@ -11,7 +11,7 @@ import (
 
 	"srsx/fsm"
 	"srsx/lb"
-	"srsx/lb/lbtest"
+	"srsx/test/kit/lbtest"
 )
 
 // audience is the streams of a [fleet], with their publishers and viewers. It stands in for the peers' meters.

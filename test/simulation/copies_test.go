@@ -8,7 +8,7 @@ import (
 
 	"srsx/fsm"
 	"srsx/lb"
-	"srsx/lb/lbtest"
+	"srsx/test/kit/lbtest"
 )
 
 // feeder is a movable publisher with a stream of its own. It uses the balancer without the router.

@@ -14,8 +14,8 @@ import (
 
 	"srsx/lb"
 	peergroup "srsx/lb/group"
-	"srsx/lb/group/grouptest"
 	"srsx/proxy/origin/static"
+	"srsx/test/kit/grouptest"
 )
 
 // service is a static origin whose name has one address for each replica. Every peer of a [fleet] follows it.

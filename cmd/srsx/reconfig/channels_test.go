@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"srsx/lb"
-	"srsx/lb/group/grouptest"
 	"srsx/proxy/admin"
+	"srsx/test/kit/grouptest"
 )
 
 func TestChannelsAreSharedOnlyIfAllMembersRunThem(t *testing.T) {

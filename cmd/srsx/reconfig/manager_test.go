@@ -10,11 +10,11 @@ import (
 	"srsx/cmd/srsx/config"
 	"srsx/lb"
 	"srsx/lb/group"
-	"srsx/lb/group/grouptest"
 	"srsx/lb/local"
 	"srsx/proxy"
 	"srsx/proxy/admin"
 	"srsx/proxy/session/sessions"
+	"srsx/test/kit/grouptest"
 )
 
 const closed = "access: {play: [{allow: none}]}"

@@ -11,10 +11,10 @@ import (
 
 	"srsx/lb"
 	"srsx/lb/group"
-	"srsx/lb/group/grouptest"
 	"srsx/proxy"
 	"srsx/proxy/admin/peers"
 	"srsx/proxy/session/sessions"
+	"srsx/test/kit/grouptest"
 )
 
 var cam = lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "cam"}

@@ -17,9 +17,9 @@ import (
 
 	"srsx/lb"
 	"srsx/lb/group"
-	"srsx/lb/group/grouptest"
 	"srsx/lb/local"
 	"srsx/proxy/origin/static"
+	"srsx/test/kit/grouptest"
 )
 
 // site is a leading peer with its balancer, DNS, and a second peer that is only its claims.

@@ -11,12 +11,12 @@ import (
 	"time"
 
 	"srsx/lb"
-	"srsx/lb/group/grouptest"
 	"srsx/proxy"
 	"srsx/proxy/inet"
 	"srsx/proxy/session/access"
 	"srsx/proxy/session/identify"
 	"srsx/proxy/session/sessions"
+	"srsx/test/kit/grouptest"
 )
 
 func match(text string) []access.Pattern { return []access.Pattern{access.NewPattern(text)} }

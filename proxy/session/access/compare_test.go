@@ -7,10 +7,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"srsx/lb/group/grouptest"
 	"srsx/proxy/session/access"
 	"srsx/proxy/session/hook"
 	"srsx/proxy/session/streamkey"
+	"srsx/test/kit/grouptest"
 )
 
 func TestCompareNamesWhatOpens(t *testing.T) {

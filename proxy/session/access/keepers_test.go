@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"srsx/lb/group"
-	"srsx/lb/group/grouptest"
 	"srsx/proxy"
 	"srsx/proxy/session/access"
 	"srsx/proxy/session/sessions"
+	"srsx/test/kit/grouptest"
 )
 
 // fleet is the guards of a cluster. It counts the visits that they send.

@@ -9,8 +9,8 @@ import (
 
 	"srsx/fsm"
 	"srsx/lb"
-	"srsx/lb/group/grouptest"
 	"srsx/proxy/session/show"
+	"srsx/test/kit/grouptest"
 )
 
 // undecidedStore is that of a peer without a majority.

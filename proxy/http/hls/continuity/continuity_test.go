@@ -18,11 +18,11 @@ import (
 	"pgregory.net/rapid"
 
 	"srsx/lb"
-	"srsx/lb/group/grouptest"
 	"srsx/proxy/http/hls/continuity"
 	"srsx/proxy/http/hls/link"
 	"srsx/proxy/media/m3u8"
 	"srsx/proxy/origin/fingerprint"
+	"srsx/test/kit/grouptest"
 	"srsx/test/kit/proxytest"
 )
 

@@ -12,13 +12,13 @@ import (
 	"pgregory.net/rapid"
 
 	"srsx/lb"
-	"srsx/lb/group/grouptest"
 	"srsx/lb/jobs"
 	"srsx/lb/local"
 	"srsx/lb/shared"
 	"srsx/proxy/http/hls/continuity"
 	"srsx/proxy/media/m3u8"
 	"srsx/proxy/origin/fingerprint"
+	"srsx/test/kit/grouptest"
 )
 
 // fleet has the records. Its peers cannot ask each other, as if all others were dead.

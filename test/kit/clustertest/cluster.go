@@ -16,9 +16,9 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
-	"srsx/cluster/internal/disktest"
 	"srsx/cluster/node"
 	"srsx/fsm"
+	"srsx/test/kit/disktest"
 	"srsx/test/kit/waittest"
 )
 
