@@ -12,8 +12,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"srsx/cluster/internal/durable"
 	"srsx/cluster/textfile"

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/hashicorp/raft"
 
 	"srsx/cluster/textfile"
@@ -103,4 +103,7 @@ func checkPeer(s raft.Server, before []raft.Server, self string) error {
 	return nil
 }
 
-func isUUID(text string) bool { return uuid.Validate(text) == nil }
+func isUUID(text string) bool {
+	_, err := uuid.Parse(text)
+	return err == nil
+}

@@ -7,8 +7,8 @@ import (
 	"io/fs"
 	"os"
 	"strings"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/hashicorp/raft"
 
 	"srsx/cluster/internal/durable"

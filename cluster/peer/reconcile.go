@@ -7,8 +7,8 @@ import (
 	"maps"
 	"sync"
 	"sync/atomic"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/hashicorp/raft"
 
 	"srsx/cluster/internal/async"
@@ -80,7 +80,7 @@ func (l *leading) initCluster(ctx context.Context) error {
 	if l.clusterID() != "" {
 		return nil
 	}
-	found := fsm.Found{ID: cmp.Or(l.founding.Status().Proposed, uuid.NewString())}
+	found := fsm.Found{ID: cmp.Or(l.founding.Status().Proposed, uuid.New().String())}
 	_, _ = rand.Read(found.Secret[:]) // never fails
 	_, err := l.node.Propose(ctx, found)
 	return err

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/redis/go-redis/v9"
 
 	"srsx/fsm"
@@ -276,7 +276,7 @@ func (l *Log) ensureFounded(ctx context.Context) {
 		return
 	}
 	if _, founded := l.state.Cluster(); !founded && len(l.backlog) == 0 {
-		c := fsm.Found{ID: uuid.NewString()}
+		c := fsm.Found{ID: uuid.New().String()}
 		_, _ = rand.Read(c.Secret[:]) // never fails
 		l.backlog = append(l.backlog, c)
 	}

@@ -11,8 +11,7 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"srsx/cluster/membership/founding"
 	"srsx/cluster/membership/gossip"
@@ -35,7 +34,7 @@ func newNode(t *testing.T, name string, expect int) *node {
 	return &node{
 		cfg: gossip.Config{
 			Meta: gossip.Meta{
-				ID: uuid.NewString(), Name: name, Version: "1", Epoch: 1, Expect: uint16(expect),
+				ID: uuid.New().String(), Name: name, Version: "1", Epoch: 1, Expect: uint16(expect),
 				ClusterAddr: name + ".test:1", SystemAddr: name + ".test:2",
 			},
 			Label:  "srsx",

@@ -1,14 +1,14 @@
 package founding
 
 import (
+	"crypto/sha1"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
-
-	"github.com/google/uuid"
+	"uuid"
 )
 
 // maxPeers bounds the size of a received proposal.
@@ -22,10 +22,17 @@ type Proposal struct {
 	Peers   []string `json:"peers"` // ascending; the founder is the first
 }
 
-// Cluster derives the cluster's UUID from the proposal.
+// Cluster derives the cluster's UUID from the proposal, so that all founders get the same one.
+// It is of version 5, in the namespace of URLs (RFC 9562).
 func (p Proposal) Cluster() string {
 	name := p.Founder + "/" + strconv.FormatUint(p.Seq, 10) + "/" + strings.Join(p.Peers, ",")
-	return uuid.NewSHA1(uuid.NameSpaceURL, []byte("srsx:cluster:"+name)).String()
+	namespace := uuid.MustParse("6ba7b811-9dad-11d1-80b4-00c04fd430c8")
+	sum := sha1.Sum(append(namespace[:], "srsx:cluster:"+name...))
+
+	id := uuid.UUID(sum[:16])
+	id[6] = id[6]&0x0f | 0x50 // the version
+	id[8] = id[8]&0x3f | 0x80 // the variant
+	return id.String()
 }
 
 func (p Proposal) is(q *Proposal) bool {

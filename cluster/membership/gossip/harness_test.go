@@ -13,8 +13,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/hashicorp/memberlist"
 	"go.uber.org/goleak"
 
@@ -69,7 +69,7 @@ func (n *network) start(tb testing.TB, name string, change ...func(*gossip.Confi
 	tb.Helper()
 	cfg := gossip.Config{
 		Meta: gossip.Meta{
-			ID: uuid.NewString(), Name: name, Version: "1.0", Commands: 1, Epoch: 1,
+			ID: uuid.New().String(), Name: name, Version: "1.0", Commands: 1, Epoch: 1,
 			ClusterAddr: name + ".test:12026", SystemAddr: name + ".test:12025",
 		},
 		Label:  "srsx",

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/hashicorp/memberlist"
 
 	"srsx/fsm/wire"
@@ -190,7 +190,7 @@ func checkUUID(what, text string) error {
 	if err != nil {
 		return fmt.Errorf("%s of a peer: %w", what, err)
 	}
-	if id == uuid.Nil || id.String() != text {
+	if id == uuid.Nil() || id.String() != text {
 		return fmt.Errorf("%s of a peer: %q is not a canonical UUID", what, text)
 	}
 	return nil
@@ -230,6 +230,7 @@ func appendUUID(b []byte, id string) []byte {
 }
 
 func readUUID(r *wire.Reader) string {
-	id, _ := uuid.FromBytes(r.Take(16)) // fails only with r
+	var id uuid.UUID
+	copy(id[:], r.Take(len(id)))
 	return id.String()
 }

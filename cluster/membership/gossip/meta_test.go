@@ -5,8 +5,8 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/hashicorp/memberlist"
 
 	"srsx/fsm"
@@ -90,7 +90,7 @@ func TestLaterReleaseMayAppend(t *testing.T) {
 func TestInvalidMetaIsRefused(t *testing.T) {
 	for name, spoil := range map[string]func(*Meta){
 		"no id":            func(m *Meta) { m.ID = "" },
-		"zero id":          func(m *Meta) { m.ID = uuid.Nil.String() },
+		"zero id":          func(m *Meta) { m.ID = uuid.Nil().String() },
 		"id in capitals":   func(m *Meta) { m.ID = strings.ToUpper(m.ID) },
 		"cluster no UUID":  func(m *Meta) { m.Cluster = "mine" },
 		"no name":          func(m *Meta) { m.Name = "" },

@@ -9,13 +9,12 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 )
 
 func testRoster() *roster {
 	self := sampleMeta()
-	self.ID = uuid.NewString()
+	self.ID = uuid.New().String()
 	self.Name = "self"
 	self.Leaving = false
 	return newRoster(Member{Meta: self, State: Alive}, slog.New(slog.DiscardHandler))
@@ -23,7 +22,7 @@ func testRoster() *roster {
 
 func testPeer(name string, r *roster) Member {
 	m := sampleMeta()
-	m.ID = uuid.NewString()
+	m.ID = uuid.New().String()
 	m.Name = name
 	m.Cluster = r.self.Cluster
 	m.Leaving = false
@@ -152,7 +151,7 @@ func TestRefusalsAreBounded(t *testing.T) {
 	r := testRoster()
 	for range 10 * maxRefusals {
 		m := testPeer("x", r)
-		m.Cluster = uuid.NewString()
+		m.Cluster = uuid.New().String()
 		if err := r.admit(m); err == nil {
 			t.Fatal("a peer of another cluster is admitted")
 		}

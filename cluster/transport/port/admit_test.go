@@ -6,8 +6,7 @@ import (
 	"net"
 	"syscall"
 	"testing"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"srsx/cluster/transport/keyring"
 )
@@ -35,7 +34,7 @@ func TestClusterJoinedDuringHandshake(t *testing.T) {
 			}
 		}
 	}
-	id := uuid.NewString()
+	id := uuid.New().String()
 	if err := dialDuring(t, dialer, acceptor, join(dialer, id)); !errors.Is(err, ErrOtherCluster) {
 		t.Errorf("two former newcomers = %v; want ErrOtherCluster", err)
 	}

@@ -10,8 +10,7 @@ import (
 	"path/filepath"
 	"testing"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"srsx/cluster/transport/keyring"
 )
@@ -26,7 +25,7 @@ func victim(t *testing.T, name string, key keyring.Key) *Port {
 		t.Fatal(err)
 	}
 	p, err := Listen(t.Context(), "127.0.0.1:0", Config{
-		NodeID: uuid.NewString(), NodeName: name, ClusterName: "test", Keys: ring, HandshakeTimeout: 10 * time.Second,
+		NodeID: uuid.New().String(), NodeName: name, ClusterName: "test", Keys: ring, HandshakeTimeout: 10 * time.Second,
 	})
 	if err != nil {
 		t.Fatal(err)

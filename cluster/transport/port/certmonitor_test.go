@@ -8,8 +8,7 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"srsx/cluster/transport/pki"
 )
@@ -52,7 +51,7 @@ func newMonitor(t *testing.T, files CertificateFiles) (*certMonitor, *bytes.Buff
 		t.Fatal(err)
 	}
 	p, err := Listen(t.Context(), "127.0.0.1:0", Config{
-		NodeID: uuid.NewString(), NodeName: "a", ClusterName: "test", Certs: certs, Log: logger,
+		NodeID: uuid.New().String(), NodeName: "a", ClusterName: "test", Certs: certs, Log: logger,
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -4,8 +4,7 @@ import (
 	"context"
 	"net"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"srsx/cluster/transport/keyring"
 )

@@ -7,8 +7,7 @@ import (
 	"fmt"
 	"net"
 	"strings"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"srsx/cluster/transport/keyring"
 )
@@ -101,9 +100,9 @@ func (p *Port) serveConn(ctx context.Context, tcp *net.TCPConn) {
 
 // noteFailure handles the failed handshake of an inbound connection.
 func (p *Port) noteFailure(ctx context.Context, h *handshake, err error) {
-	isOfCluster := h.peer.cluster != uuid.Nil
+	isOfCluster := h.peer.cluster != uuid.Nil()
 	if errors.Is(err, ErrUnknownHost) { // Config.Admits reports it
-		if isOfCluster && h.self.cluster == uuid.Nil {
+		if isOfCluster && h.self.cluster == uuid.Nil() {
 			p.noteCaller(h.peer) // this peer may replace a member, and lack the seeds
 		}
 

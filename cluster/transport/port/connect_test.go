@@ -7,8 +7,7 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"srsx/cluster/transport/keyring"
 	"srsx/cluster/transport/port"
@@ -61,8 +60,8 @@ func TestHandshakeInEveryAuthMode(t *testing.T) {
 }
 
 func TestOtherClusterIsRefusedOnBothSides(t *testing.T) {
-	one := uuid.NewString()
-	two := uuid.NewString()
+	one := uuid.New().String()
+	two := uuid.New().String()
 	for name, c := range map[string]struct {
 		a, b  func(*port.Config)
 		words []string
@@ -80,14 +79,14 @@ func TestOtherClusterIsRefusedOnBothSides(t *testing.T) {
 }
 
 func TestNewcomerIsAcceptedBothWays(t *testing.T) {
-	member := start(t, "member", withCluster("test", uuid.NewString()))
+	member := start(t, "member", withCluster("test", uuid.New().String()))
 	newcomer := start(t, "newcomer")
 	requireEcho(t, dial(t, newcomer, port.KindRPC, member.target()), "x")
 	requireEcho(t, dial(t, member, port.KindRPC, newcomer.target()), "x")
 }
 
 func TestNewcomersDisconnectOnJoiningDifferentClusters(t *testing.T) {
-	cluster := uuid.NewString()
+	cluster := uuid.New().String()
 	member := start(t, "member", withCluster("test", cluster))
 	newcomer := start(t, "newcomer")
 	other := start(t, "other")
@@ -107,7 +106,7 @@ func TestNewcomersDisconnectOnJoiningDifferentClusters(t *testing.T) {
 		t.Fatal(err)
 	}
 	requireEcho(t, late, "x")
-	if err := other.SetClusterID(uuid.NewString()); err != nil {
+	if err := other.SetClusterID(uuid.New().String()); err != nil {
 		t.Fatal(err)
 	}
 	requireEnd(t, late)
@@ -189,7 +188,7 @@ func TestUntrustedPeersReachNoService(t *testing.T) {
 func TestAnotherNodeAtTheAddressIsRefused(t *testing.T) {
 	a := start(t, "a")
 	b := start(t, "b")
-	_, err := a.Dial(t.Context(), port.KindRPC, port.Target{ID: uuid.NewString(), Addr: b.Addr().String()})
+	_, err := a.Dial(t.Context(), port.KindRPC, port.Target{ID: uuid.New().String(), Addr: b.Addr().String()})
 	if !errors.Is(err, port.ErrWrongNode) || !strings.Contains(err.Error(), b.id) {
 		t.Errorf("Dial = %v; want ErrWrongNode naming %s", err, b.id)
 	}
@@ -224,7 +223,7 @@ func TestAddressComesFromResolve(t *testing.T) {
 		}
 	})
 	requireEcho(t, dial(t, a, port.KindRPC, port.Target{ID: b.id}), "x")
-	if _, err := a.Dial(t.Context(), port.KindRPC, port.Target{ID: uuid.NewString()}); err == nil || !strings.Contains(err.Error(), "not known") {
+	if _, err := a.Dial(t.Context(), port.KindRPC, port.Target{ID: uuid.New().String()}); err == nil || !strings.Contains(err.Error(), "not known") {
 		t.Errorf("Dial of a node without address = %v; want an error that says so", err)
 	}
 }
@@ -252,10 +251,10 @@ func TestDialEndsWithItsContextAndItsDeadline(t *testing.T) {
 }
 
 func TestBadConfigurationIsRefused(t *testing.T) {
-	good := port.Config{NodeID: uuid.NewString(), NodeName: "a", ClusterName: "test"}
+	good := port.Config{NodeID: uuid.New().String(), NodeName: "a", ClusterName: "test"}
 	for name, change := range map[string]func(*port.Config){
 		"node id":       func(c *port.Config) { c.NodeID = "one" },
-		"zero node id":  func(c *port.Config) { c.NodeID = uuid.Nil.String() },
+		"zero node id":  func(c *port.Config) { c.NodeID = uuid.Nil().String() },
 		"no name":       func(c *port.Config) { c.NodeName = "" },
 		"long name":     func(c *port.Config) { c.NodeName = strings.Repeat("a", 129) },
 		"control names": func(c *port.Config) { c.ClusterName = "a\nb" },
@@ -272,7 +271,7 @@ func TestBadConfigurationIsRefused(t *testing.T) {
 
 func TestTakenPortIsNamed(t *testing.T) {
 	a := start(t, "a")
-	_, err := port.Listen(t.Context(), a.Addr().String(), port.Config{NodeID: uuid.NewString(), NodeName: "b", ClusterName: "test"})
+	_, err := port.Listen(t.Context(), a.Addr().String(), port.Config{NodeID: uuid.New().String(), NodeName: "b", ClusterName: "test"})
 	if err == nil || err.Error() != "listen cluster "+a.Addr().String()+": address already in use" {
 		t.Errorf("Listen on a taken port = %v", err)
 	}

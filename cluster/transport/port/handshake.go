@@ -10,8 +10,7 @@ import (
 	"errors"
 	"io"
 	"net"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"srsx/cluster/transport/keyring"
 )
@@ -160,12 +159,12 @@ func (h *handshake) readHello(ctx context.Context) error {
 	case peer.clusterName != self.clusterName:
 		return refuse(ErrOtherCluster, "node %q is of cluster %q, node %q of %q",
 			self.nodeName, self.clusterName, peer.nodeName, peer.clusterName)
-	case peer.cluster != uuid.Nil && self.cluster != uuid.Nil && peer.cluster != self.cluster:
+	case peer.cluster != uuid.Nil() && self.cluster != uuid.Nil() && peer.cluster != self.cluster:
 		return refuse(ErrOtherCluster, "both are called %q, but node %q is of cluster %v and node %q of %v",
 			self.clusterName, self.nodeName, self.cluster, peer.nodeName, peer.cluster)
 	case peer.node == self.node:
 		return refuse(ErrWrongNode, "node id %v is on both sides: a peer dialed itself, or runs on a copy of another's data directory", self.node)
-	case h.want != uuid.Nil && peer.node != h.want:
+	case h.want != uuid.Nil() && peer.node != h.want:
 		return refuse(ErrWrongNode, "node %v was dialed, node %v (%q) answers", h.want, peer.node, peer.nodeName)
 	}
 	return h.checkCertificate()
@@ -180,7 +179,7 @@ func (h *handshake) admitsHost(ctx context.Context) bool {
 	}
 
 	var member string
-	if h.self.cluster != uuid.Nil && h.peer.cluster == h.self.cluster {
+	if h.self.cluster != uuid.Nil() && h.peer.cluster == h.self.cluster {
 		member = h.peer.node.String()
 	}
 

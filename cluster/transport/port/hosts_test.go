@@ -6,8 +6,7 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"srsx/cluster/transport/keyring"
 	"srsx/cluster/transport/port"
@@ -24,13 +23,13 @@ func onlyMember(id string) func(*port.Config) {
 func TestUnknownHostLearnsNothingAtAnyService(t *testing.T) {
 	t.Parallel()
 
-	cluster := uuid.NewString()
+	cluster := uuid.New().String()
 	member := start(t, "member", withCluster("test", cluster))
 	acceptor := start(t, "acceptor", withCluster("test", cluster), onlyMember(member.id))
 	acceptor.Raft()
 
 	sameID := func(c *port.Config) { c.NodeID = member.id } // node ids are no secret
-	for _, stranger := range []*peer{start(t, "new", sameID), start(t, "foreign", sameID, withCluster("test", uuid.NewString()))} {
+	for _, stranger := range []*peer{start(t, "new", sameID), start(t, "foreign", sameID, withCluster("test", uuid.New().String()))} {
 		for _, kind := range []port.Kind{port.KindRaft, port.KindRPC, port.KindLiveness} {
 			_, err := stranger.Dial(t.Context(), kind, acceptor.target())
 			if !errors.Is(err, port.ErrUnknownHost) || strings.Contains(err.Error(), cluster) {
@@ -54,7 +53,7 @@ func TestNewcomerHearsOfAClusterFromAnUnknownHost(t *testing.T) {
 	t.Parallel()
 
 	newcomer := start(t, "new", onlyMember("nobody"))
-	member := start(t, "member", withCluster("test", uuid.NewString()))
+	member := start(t, "member", withCluster("test", uuid.New().String()))
 	if _, err := member.Dial(t.Context(), port.KindLiveness, newcomer.target()); !errors.Is(err, port.ErrUnknownHost) {
 		t.Fatalf("Dial = %v; want ErrUnknownHost", err)
 	}

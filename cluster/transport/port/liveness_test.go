@@ -13,8 +13,7 @@ import (
 	"sync"
 	"testing"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"srsx/cluster/transport/port"
 	"srsx/test/kit/proxytest"
@@ -38,7 +37,7 @@ func TestMain(m *testing.M) {
 // runChild serves a port, prints its address and ends with its standard input.
 func runChild() error {
 	ctx, cancel := context.WithCancel(context.Background())
-	p, err := port.Listen(ctx, "127.0.0.1:0", port.Config{NodeID: uuid.NewString(), NodeName: "child", ClusterName: "test"})
+	p, err := port.Listen(ctx, "127.0.0.1:0", port.Config{NodeID: uuid.New().String(), NodeName: "child", ClusterName: "test"})
 	if err != nil {
 		cancel()
 		return err
@@ -314,7 +313,7 @@ func TestLocalCloseIsNoDeath(t *testing.T) {
 	b := start(t, "b")
 	report := watch(t, a, b.target())
 	waittest.Eventually(t, "the watch has its connection", func() bool { return linked(a) == 1 })
-	if err := a.SetClusterID(uuid.NewString()); err != nil { // closes existing connections
+	if err := a.SetClusterID(uuid.New().String()); err != nil { // closes existing connections
 		t.Fatal(err)
 	}
 	waittest.Eventually(t, "the watch reconnects", func() bool { return linked(a) == 2 })

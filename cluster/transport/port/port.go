@@ -14,8 +14,7 @@ import (
 	"os"
 	"sync"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"srsx/cluster/internal/throttle"
 	"srsx/cluster/transport/keyring"
@@ -139,7 +138,7 @@ func newPort(config Config) (*Port, error) {
 func (p *Port) setIdentity(config Config) error {
 	var err error
 	p.self.node, err = uuid.Parse(config.NodeID)
-	if err != nil || p.self.node == uuid.Nil {
+	if err != nil || p.self.node == uuid.Nil() {
 		return fmt.Errorf("node id %q is not a UUID", config.NodeID)
 	}
 	err = checkName(config.NodeName)
@@ -179,7 +178,7 @@ func (p *Port) NodeID() string { return p.self.node.String() }
 // newcomers may have joined different clusters, which Raft would then merge.
 func (p *Port) SetClusterID(id string) error {
 	cluster, err := uuid.Parse(id)
-	if err != nil || cluster == uuid.Nil {
+	if err != nil || cluster == uuid.Nil() {
 		return fmt.Errorf("cluster id %q is not a UUID", id)
 	}
 	p.mu.Lock()

@@ -13,8 +13,7 @@ import (
 	"sync"
 	"testing"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"srsx/cluster/transport/keyring"
 	"srsx/cluster/transport/port"
@@ -66,7 +65,7 @@ func open(tb testing.TB, name string, changes ...func(*port.Config)) *peer {
 	tb.Helper()
 	log := &logBuffer{}
 	config := port.Config{
-		NodeID: uuid.NewString(), NodeName: name, ClusterName: "test",
+		NodeID: uuid.New().String(), NodeName: name, ClusterName: "test",
 		HandshakeTimeout: waitTimeout, ProbeTimeout: waittest.Short, Log: log.logger(),
 	}
 	for _, change := range changes {

@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
@@ -38,7 +38,7 @@ func formVoters(t *testing.T, n int) []*voter {
 	t.Helper()
 	addresses := make(map[string]string)
 	guard := withKeys(ring(t, keyring.Generate()))
-	cluster := uuid.NewString()
+	cluster := uuid.New().String()
 	voters := make([]*voter, n)
 	var configuration raft.Configuration
 	for i := range voters {

@@ -3,14 +3,13 @@ package port
 import (
 	"context"
 	"errors"
-
-	"github.com/google/uuid"
+	"uuid"
 )
 
 // RunsAt reports whether a process with the node id of config answers at addr. Call it before
 // [Listen], or that process may be this one. It takes at most a second.
 func RunsAt(ctx context.Context, config Config, addr string) bool {
-	conn := dialOwnID(ctx, config, uuid.NewString(), addr)
+	conn := dialOwnID(ctx, config, uuid.New().String(), addr)
 	if conn == nil {
 		return false
 	}
@@ -20,7 +19,7 @@ func RunsAt(ctx context.Context, config Config, addr string) bool {
 
 // HasTwinAt is [RunsAt] for a port that serves. It returns false if addr leads to this port.
 func (p *Port) HasTwinAt(ctx context.Context, addr string) bool {
-	caller := uuid.NewString()
+	caller := uuid.New().String()
 	conn := dialOwnID(ctx, p.config, caller, addr)
 	if conn == nil {
 		return false

@@ -8,8 +8,7 @@ import (
 	"slices"
 	"unicode"
 	"unicode/utf8"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"srsx/fsm/wire"
 )
@@ -111,7 +110,7 @@ func parseHello(b []byte) (hello, error) {
 	copy(h.nonce[:], b)
 	copy(h.node[:], b[nonceSize:])
 	copy(h.cluster[:], b[nonceSize+16:])
-	if h.node == uuid.Nil {
+	if h.node == uuid.Nil() {
 		return hello{}, errors.New("hello has no node id")
 	}
 

@@ -7,8 +7,7 @@ import (
 	"strings"
 	"testing"
 	"unicode/utf8"
-
-	"github.com/google/uuid"
+	"uuid"
 )
 
 func someHello() hello {
@@ -61,7 +60,7 @@ func TestBadHellosAreRefused(t *testing.T) {
 	good := someHello().encode()
 	noNode := someHello()
 	evil := someHello()
-	noNode.node = uuid.Nil
+	noNode.node = uuid.Nil()
 	evil.nodeName = "a\x1b[31m"
 	for name, b := range map[string][]byte{
 		"empty":          nil,

@@ -14,8 +14,7 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"srsx/cluster/transport/port"
 )
@@ -389,7 +388,7 @@ func TestRepliesWithUnknownIDsAreIgnored(t *testing.T) {
 // call goes over another one, and only once.
 func TestBrokenIdleConnectionCostsOneFreshDial(t *testing.T) {
 	open := func(name string) (*port.Port, *Exchange) {
-		p, err := port.Listen(t.Context(), "127.0.0.1:0", port.Config{NodeID: uuid.NewString(), NodeName: name, ClusterName: "test"})
+		p, err := port.Listen(t.Context(), "127.0.0.1:0", port.Config{NodeID: uuid.New().String(), NodeName: name, ClusterName: "test"})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -13,8 +13,7 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"srsx/cluster/transport/keyring"
 	"srsx/cluster/transport/port"
@@ -96,7 +95,7 @@ func pair(tb testing.TB) (a, b *peer) {
 	if err != nil {
 		tb.Fatal(err)
 	}
-	return start(tb, uuid.NewString(), "127.0.0.1:0", keys), start(tb, uuid.NewString(), "127.0.0.1:0", keys)
+	return start(tb, uuid.New().String(), "127.0.0.1:0", keys), start(tb, uuid.New().String(), "127.0.0.1:0", keys)
 }
 
 func call(t *testing.T, from *peer, to port.Target, kind byte, payload string) string {
@@ -303,7 +302,7 @@ func TestCallToAnAbsentPeerIsNotExecuted(t *testing.T) {
 	if _, err := a.Call(t.Context(), to, kindEcho, nil); !errors.Is(err, rpc.ErrNotExecuted) {
 		t.Errorf("Call = %v; want ErrNotExecuted", err)
 	}
-	wrong := port.Target{ID: uuid.NewString(), Addr: a.port.Addr().String()}
+	wrong := port.Target{ID: uuid.New().String(), Addr: a.port.Addr().String()}
 	if _, err := b.Call(t.Context(), wrong, kindEcho, nil); !errors.Is(err, rpc.ErrNotExecuted) {
 		t.Errorf("Call of another node = %v; want ErrNotExecuted", err)
 	}
