@@ -410,8 +410,8 @@ func TestEdgeIsConfinedToItsNameAndItsCalls(t *testing.T) {
 		}
 
 		_, err = callEdges.AskVia(t.Context(), c.send, group.Nothing{})
-		if !errors.Is(err, group.ErrTooOld) {
-			t.Errorf("a call between peers: %v", err)
+		if err == nil {
+			t.Error("a call between peers is answered")
 		}
 
 		_, _ = callLeft.AskVia(t.Context(), c.send, []departure{{Subject: subject{Stream: viewer().Stream, Publish: true}}})

@@ -2,7 +2,6 @@ package control
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -21,9 +20,8 @@ type leader struct {
 	catalog *catalog
 	heard   chan struct{} // signals a report or a snapshot that needs a plan
 
-	mu      sync.Mutex      // guards the fields below
+	mu      sync.Mutex      // guards planner
 	planner *assign.Planner // nil unless this peer leads
-	problem string          // why the last write has failed
 }
 
 func newLeader(config *Config, c *catalog) *leader {
@@ -37,7 +35,7 @@ func (l *leader) hear(r assign.Report) leaderAnswer {
 	if r.Offers != nil || l.catalog.now().isEmpty() {
 		jobs.Signal(l.heard)
 	}
-	return leaderAnswer{Heard: planner.Hear(r, time.Now()), Problem: l.problem, Loops: planner.Loops()}
+	return leaderAnswer{Heard: planner.Hear(r, time.Now()), Loops: planner.Loops()}
 }
 
 func (l *leader) plannerLocked() *assign.Planner {
@@ -82,7 +80,6 @@ func (l *leader) plan() ([]assign.Change, *snapshot) {
 	s := l.catalog.now()
 	if !leads {
 		l.planner = nil
-		l.problem = ""
 		return nil, s
 	}
 	current := make(map[string]assign.Assignment, len(s.assignments))
@@ -109,9 +106,8 @@ func (l *leader) isMember(a assign.Assignment) bool {
 // next plan has them again.
 func (l *leader) commit(ctx context.Context, s *snapshot, changes []assign.Change) {
 	for batch := range slices.Chunk(changes, maxWrites) {
-		err := l.write(ctx, s, batch)
+		_ = l.write(ctx, s, batch)
 		l.catalog.refresh()
-		l.noteResult(ctx, err)
 	}
 }
 
@@ -130,17 +126,4 @@ func (l *leader) write(ctx context.Context, s *snapshot, changes []assign.Change
 		writes = append(writes, w)
 	}
 	return l.config.Store.WriteItems(ctx, writes...)
-}
-
-func (l *leader) noteResult(ctx context.Context, err error) {
-	problem := ""
-	if errors.Is(err, lb.ErrOlderPeers) {
-		problem = err.Error() + ", or is down and of an unknown one; start and upgrade all members"
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if problem != "" && problem != l.problem {
-		l.config.Log.WarnContext(ctx, "channels get no peer", "why", problem)
-	}
-	l.problem = problem
 }

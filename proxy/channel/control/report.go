@@ -1,7 +1,6 @@
 package control
 
 import (
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -19,9 +18,8 @@ import (
 const callReport = group.Call[assign.Report, leaderAnswer](group.ChannelReport)
 
 type leaderAnswer struct {
-	Heard   bool                `json:"heard"`             // false: repeat the report with its offers
-	Problem string              `json:"problem,omitempty"` // why the leader cannot assign channels
-	Loops   map[string][]string `json:"loops,omitempty"`   // see assign.Planner.Loops
+	Heard bool                `json:"heard"`           // false: repeat the report with its offers
+	Loops map[string][]string `json:"loops,omitempty"` // see assign.Planner.Loops
 }
 
 // reporter tells the leader that this peer lives, and which channels it can run.
@@ -187,11 +185,11 @@ func (r *reporter) whyUnassigned(name lb.Stream) string {
 	loop := last.Loops[name.String()]
 	switch {
 	case last.err != nil:
-		return fmt.Sprintf("the leader cannot be reached, or runs a release without channels: %v", last.err)
+		return fmt.Sprintf("the leader cannot be reached: %v", last.err)
 	case loop != nil:
 		return "the files of several peers make a loop of channels: " + strings.Join(shortNames(loop), " reads ")
 	default:
-		return cmp.Or(last.Problem, "the leader is choosing a peer")
+		return "the leader is choosing a peer"
 	}
 }
 

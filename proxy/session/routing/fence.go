@@ -148,7 +148,7 @@ func (r *Router) askForShows(ctx context.Context, into *showFence) (reached int)
 }
 
 func (r *Router) askPeersForShows(ctx context.Context, peers group.Peers, into *showFence) (reached int) {
-	replies, gaps := callShowsOnAir.Collect(ctx, peers, group.Nothing{})
+	replies, _ := callShowsOnAir.Collect(ctx, peers, group.Nothing{})
 
 	into.shows = make(map[show.ID]bool)
 	for _, reply := range replies {
@@ -162,11 +162,7 @@ func (r *Router) askPeersForShows(ctx context.Context, peers group.Peers, into *
 		}
 	}
 
-	if len(gaps.TooOld) > 0 { // they name no encoders, so the log must do
-		into.noteContact(staleLogTime)
-	}
-
-	return len(replies) + len(gaps.TooOld)
+	return len(replies)
 }
 
 // noteContact takes a peer's time in contact. It has no effect on a fence that is up.

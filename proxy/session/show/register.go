@@ -19,7 +19,7 @@ const (
 	// table has a row for each stream, with the start of its latest show in Unix milliseconds. Further rows have the
 	// ends of playlists (origins.go), the state of the show (breaks.go), its login (owner.go) and its feed (feed.go).
 	table = "shows"
-	// unnamed is the value for a show without an identity: one that began under an older release, or unguarded.
+	// unnamed is the value for a show without an identity: one that began unguarded. Stored rows have it for other shows too.
 	unnamed = "0"
 
 	// width is added to the time in an ID, and keeps the number of its digits the same.
@@ -30,8 +30,7 @@ const (
 	// maxRows bounds the shared tables, beyond which the shows of further streams get no identity.
 	maxRows = 500_000
 
-	askTimeout      = 300 * time.Millisecond // for the other peers
-	releaseInterval = 2 * time.Second
+	askTimeout = 300 * time.Millisecond // for the other peers
 )
 
 // Tables returns the table of shows.
@@ -60,13 +59,9 @@ type Register struct {
 
 	save   func(text string) error // see unlogged.go; may be nil
 	saving sync.Mutex
-
-	mu            sync.Mutex // guards the rest
-	asked         time.Time
-	hasOlderPeers bool
 }
 
-// NewRegister returns a register, and tells the other peers that this one checks shows.
+// NewRegister returns a register, and lets it hear rows from the other peers.
 func NewRegister(store lb.Store, peers *group.Group, guard Guard, log *slog.Logger) *Register {
 	r := &Register{store: store, peers: peers, guard: guard, log: log, started: time.Now()}
 	callKnowsShows.Handle(peers, r.answerRow)
@@ -186,10 +181,6 @@ func (r *Register) Begin(ctx context.Context, stream lb.Stream, encoder string) 
 	lastBegan, _ := strconv.ParseInt(last, 10, 64) // another peer's clock may be ahead
 	next.Value = strconv.FormatInt(max(time.Now().UnixMilli(), lastBegan+1), 10)
 
-	if r.seesOlderPeers(ctx) { // their links name no show, and must work at all peers
-		next.Value = unnamed
-	}
-
 	r.set(ctx, next)
 
 	begun := r.stateOf(next.Key)
@@ -227,16 +218,4 @@ func (r *Register) End(ctx context.Context, stream lb.Stream, at time.Time) {
 	r.hear(ended)
 
 	go r.write(ctx, ended, last.Revision) //nolint:errcheck // another peer has written it, or the next show has begun
-}
-
-func (r *Register) seesOlderPeers(ctx context.Context) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-
-	if time.Since(r.asked) > releaseInterval {
-		r.hasOlderPeers = len(r.tellOthers(ctx, row{}).TooOld) > 0
-		r.asked = time.Now()
-	}
-
-	return r.hasOlderPeers
 }

@@ -120,12 +120,10 @@ func (r *Register) write(ctx context.Context, next row, revision uint64) error {
 	return err
 }
 
-// tellOthers sends a row, which may be empty.
-func (r *Register) tellOthers(ctx context.Context, news row) group.Gaps {
+// tellOthers sends a row.
+func (r *Register) tellOthers(ctx context.Context, news row) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), askTimeout)
 	defer cancel()
 
-	_, gaps := callKnowsShows.Collect(ctx, r.peers.Others(), news)
-
-	return gaps
+	callKnowsShows.Collect(ctx, r.peers.Others(), news)
 }

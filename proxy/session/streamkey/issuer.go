@@ -46,13 +46,6 @@ func NewIssuer(store lb.Store) *Issuer { return &Issuer{Keys: In(store), seed: m
 // Create stores a key with the stream, direction, expiry and note of want, and locks that direction of
 // the stream. It returns the secret, which is not stored.
 func (i *Issuer) Create(ctx context.Context, want Key) (key Key, secret string, change Change, err error) {
-	err = i.store.AllReadTables()
-	if errors.Is(err, lb.ErrOlderPeers) {
-		err = fmt.Errorf("%w, and would admit clients without the key; upgrade it first (srsx members shows the versions)", err)
-	}
-	if err != nil {
-		return key, "", change, err
-	}
 	_, total := i.store.Tables().Page(keyTable, "", 0, 0)
 	if total >= MaxKeys {
 		return key, "", change, fmt.Errorf("%w: there are %d keys; revoke some", lb.ErrLimit, total)

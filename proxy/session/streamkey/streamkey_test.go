@@ -69,23 +69,6 @@ func TestOnlyAHashIsStored(t *testing.T) {
 	}
 }
 
-// olderCluster has a member that cannot read keys.
-type olderCluster struct{ lb.Store }
-
-func (olderCluster) AllReadTables() error { return lb.ErrOlderPeers }
-
-func TestAnOlderMemberPreventsNewKeysButNoRevocation(t *testing.T) {
-	store := newStore(t)
-	key, _, _, _ := streamkey.NewIssuer(store).Create(t.Context(), streamkey.Key{Stream: studio})
-	issuer := streamkey.NewIssuer(olderCluster{store})
-	if _, _, _, err := issuer.Create(t.Context(), streamkey.Key{Stream: studio}); !errors.Is(err, lb.ErrOlderPeers) {
-		t.Errorf("Create = %v; want ErrOlderPeers", err)
-	}
-	if _, err := issuer.Revoke(t.Context(), key.ID); err != nil || !issuer.IsRevoked(key.ID) {
-		t.Errorf("Revoke = %v, or it had no effect", err)
-	}
-}
-
 // Each issuer stands for a peer.
 func TestNoKeyIsLeftWithoutItsLock(t *testing.T) {
 	store := newStore(t)

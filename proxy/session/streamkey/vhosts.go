@@ -90,8 +90,7 @@ func (i *Issuer) NoteVHosts(ctx context.Context, listed []string) error {
 		return []lb.ItemWrite{{Table: vhostTable, Key: separateRow, Value: value, Revision: row.Revision}}
 	}
 
-	canHaveKeys := i.store.AllReadTables() == nil // else Create says why not
-	if !canHaveKeys || plan() == nil {
+	if plan() == nil {
 		return nil
 	}
 	return i.write(ctx, vhostTable, func() ([]lb.ItemWrite, error) { return plan(), nil })
