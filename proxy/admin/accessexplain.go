@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"strings"
 
+	"srsx/proxy/admin/client"
 	"srsx/proxy/admin/jsonapi"
 )
 
@@ -16,7 +17,7 @@ const (
 	anyClient = "198.18.0.1"
 )
 
-func (a *keysAPI) explain(_ *http.Request, question AccessQuestion) (object, error) {
+func (a *keysAPI) explain(_ *http.Request, question client.AccessQuestion) (object, error) {
 	if strings.TrimSpace(question.URL) == "" {
 		return nil, jsonapi.BadField("url", "is missing; it is the address that the client uses, or app/name")
 	}

@@ -18,6 +18,7 @@ import (
 	"srsx/lb/liveness"
 	"srsx/lb/local"
 	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 	"srsx/proxy/inet"
 	"srsx/proxy/origin/health"
 	"srsx/proxy/origin/registration"
@@ -54,8 +55,8 @@ func startWith(t *testing.T, probe liveness.Prober, change func(*admin.Config)) 
 		Probe:    health.Checker{}.Check,
 		Balancer: b, Gatherer: registry, Version: "test",
 		Leader: func() string { return "p" },
-		Members: func() []admin.Member {
-			return []admin.Member{{Name: "p", State: "alive", Role: "leader", Leader: true}}
+		Members: func() []client.Member {
+			return []client.Member{{Name: "p", State: "alive", Role: "leader", Leader: true}}
 		},
 		Origins: registration.Rules{Allow: allow, Senders: senders, Own: []netip.AddrPort{netip.MustParseAddrPort("0.0.0.0:11935")}},
 	}

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"srsx/proxy/admin/client"
 	"srsx/proxy/admin/doctor"
 	"srsx/proxy/admin/peers"
 	"srsx/proxy/session/sessions"
@@ -10,7 +11,7 @@ import (
 type (
 	none      struct{}
 	freshness struct {
-		Freshness *Freshness `json:"freshness,omitempty"` // how current this peer's state is
+		Freshness *client.Freshness `json:"freshness,omitempty"` // how current this peer's state is
 	}
 	process struct {
 		PID string `json:"pid"` // the peer's process id
@@ -39,8 +40,8 @@ type (
 		Write bool `json:"write"` // the caller may change things
 	}
 	refusedList struct {
-		Refused   []RefusedRegistration `json:"refused"`   // the heartbeats that were refused in the last two minutes
-		Heartbeat string                `json:"heartbeat"` // the section of srs.conf that registers an origin at this peer
+		Refused   []client.RefusedRegistration `json:"refused"`   // the heartbeats that were refused in the last two minutes
+		Heartbeat string                       `json:"heartbeat"` // the section of srs.conf that registers an origin at this peer
 	}
 	originList struct {
 		freshness
@@ -128,22 +129,22 @@ type (
 	}
 	streamKeyList struct {
 		freshness
-		Total int         `json:"total"` // the number of entries on all pages
-		Keys  []StreamKey `json:"keys"`  // the keys on this page, ordered by stream
+		Total int                `json:"total"` // the number of entries on all pages
+		Keys  []client.StreamKey `json:"keys"`  // the keys on this page, ordered by stream
 	}
 	channelList struct {
 		freshness
-		Total    int       `json:"total"`    // the number of entries on all pages
-		Channels []Channel `json:"channels"` // the channels on this page, ordered by name
+		Total    int              `json:"total"`    // the number of entries on all pages
+		Channels []client.Channel `json:"channels"` // the channels on this page, ordered by name
 	}
 	configVersionList struct {
-		Versions []ConfigVersion `json:"versions"` // the versions that are kept, the newest first
+		Versions []client.ConfigVersion `json:"versions"` // the versions that are kept, the newest first
 	}
 	peerConfigList struct {
-		Peers []PeerConfig `json:"peers"` // the state of each peer's configuration
+		Peers []client.PeerConfig `json:"peers"` // the state of each peer's configuration
 	}
 	memberList struct {
-		Members []Member `json:"members"` // the peers, and the edges with a token
+		Members []client.Member `json:"members"` // the peers, and the edges with a token
 	}
 	leaderStatus struct {
 		Leader    string `json:"leader"`              // the leader's name; empty: none is known
@@ -159,10 +160,10 @@ type (
 	}
 	raftPeerList struct {
 		freshness
-		Peers []RaftServer `json:"peers"` // the members of Raft
+		Peers []client.RaftServer `json:"peers"` // the members of Raft
 	}
 	clusterKeyList struct {
-		Keys []KeyStatus `json:"keys"` // the cluster's keys, without their secrets
+		Keys []client.KeyStatus `json:"keys"` // the cluster's keys, without their secrets
 	}
 	clusterKeyRequest struct {
 		Key string `json:"key"` // the new key, in base64

@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 
+	"srsx/proxy/admin/client"
 	"srsx/proxy/admin/doctor"
 )
 
@@ -19,7 +20,7 @@ func channelFindings(ctx context.Context, all Channels) (findings []doctor.Findi
 		}
 		inspect := "srsx channel inspect " + c.Display + " shows each input and output"
 
-		if c.State == ChannelOffAir || c.State == ChannelUnassigned || c.State == ChannelUnknown {
+		if c.State == client.ChannelOffAir || c.State == client.ChannelUnassigned || c.State == client.ChannelUnknown {
 			warn("is "+c.State+": "+c.Reason, inspect)
 		}
 		for _, in := range c.Inputs {

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"srsx/lb"
+	"srsx/proxy/admin/client"
 	"srsx/proxy/admin/jsonapi"
 	"srsx/proxy/inet/urltext"
 )
@@ -16,9 +17,9 @@ type Channels interface {
 	// Names returns them sorted.
 	Names() []lb.Stream
 	// Describe returns them in the given order, or lb.ErrNotFound.
-	Describe(ctx context.Context, names ...lb.Stream) ([]Channel, error)
-	// Switch pins an input; see [SwitchRequest]. Its errors do not quote the input.
-	Switch(ctx context.Context, name lb.Stream, input string) (Channel, error)
+	Describe(ctx context.Context, names ...lb.Stream) ([]client.Channel, error)
+	// Switch pins an input; see [client.SwitchRequest]. Its errors do not quote the input.
+	Switch(ctx context.Context, name lb.Stream, input string) (client.Channel, error)
 	// Try runs a channel as for a viewer, until it is on air or has failed. That takes 25 s at most.
 	Try(ctx context.Context, name lb.Stream)
 }
@@ -29,19 +30,19 @@ func (noChannels) Try(context.Context, lb.Stream) {}
 
 func (noChannels) Names() []lb.Stream { return nil }
 
-func (noChannels) Describe(_ context.Context, names ...lb.Stream) ([]Channel, error) {
+func (noChannels) Describe(_ context.Context, names ...lb.Stream) ([]client.Channel, error) {
 	if len(names) > 0 {
 		return nil, lb.ErrNotFound
 	}
-	return []Channel{}, nil
+	return []client.Channel{}, nil
 }
 
-func (noChannels) Switch(context.Context, lb.Stream, string) (Channel, error) {
-	return Channel{}, lb.ErrNotFound
+func (noChannels) Switch(context.Context, lb.Stream, string) (client.Channel, error) {
+	return client.Channel{}, lb.ErrNotFound
 }
 
 // AddChannelEvent sends an event to the clients of /api/v1/events. It does not block.
-func (s *Server) AddChannelEvent(e ChannelEvent) {
+func (s *Server) AddChannelEvent(e client.ChannelEvent) {
 	s.events.timeline.add(eventView{
 		At: e.At, Kind: e.Kind, Stream: e.Channel.String(), Display: e.Channel.Short(), Peer: e.Peer,
 		Input: e.Input, FromInput: e.Previous, Reason: e.Reason,
@@ -59,12 +60,12 @@ type channelsAPI struct {
 func (a channelsAPI) operations() []operation {
 	return []operation{
 		{route: "GET /api/v1/channels", do: a.list, id: "listChannels", query: "start:integer count:integer", data: channelList{}},
-		{route: "GET /api/v1/channels/{vhost}/{app}/{name}", do: a.get, id: "getChannel", data: Channel{}},
-		{route: "PUT /api/v1/channels/{vhost}/{app}/{name}", do: withBody(a.add), id: "addChannel", body: ChannelRequest{}, data: AddedChannel{}},
+		{route: "GET /api/v1/channels/{vhost}/{app}/{name}", do: a.get, id: "getChannel", data: client.Channel{}},
+		{route: "PUT /api/v1/channels/{vhost}/{app}/{name}", do: withBody(a.add), id: "addChannel", body: client.ChannelRequest{}, data: client.AddedChannel{}},
 		{route: "DELETE /api/v1/channels/{vhost}/{app}/{name}", do: a.remove, id: "removeChannel"},
 		{
 			route: "PUT /api/v1/channels/{vhost}/{app}/{name}/input", do: withBody(a.switchInput),
-			id: "switchChannel", body: SwitchRequest{}, data: Channel{},
+			id: "switchChannel", body: client.SwitchRequest{}, data: client.Channel{},
 		},
 	}
 }
@@ -92,7 +93,7 @@ func (a channelsAPI) get(r *http.Request) (object, error) {
 	return jsonapi.WithData(channels[0]), nil
 }
 
-func (a channelsAPI) add(r *http.Request, request ChannelRequest) (object, error) {
+func (a channelsAPI) add(r *http.Request, request client.ChannelRequest) (object, error) {
 	name, err := lb.ParseStream(streamOf(r).String())
 	if err != nil {
 		return nil, err
@@ -115,24 +116,24 @@ func (a channelsAPI) add(r *http.Request, request ChannelRequest) (object, error
 	}
 
 	site := a.siteAt("", urltext.BareHost(r.Host))
-	return jsonapi.WithData(AddedChannel{Channel: channels[0], Addresses: site.Addresses(name, false, "")}), nil
+	return jsonapi.WithData(client.AddedChannel{Channel: channels[0], Addresses: site.Addresses(name, false, "")}), nil
 }
 
 func (a channelsAPI) remove(r *http.Request) (object, error) {
 	return nil, a.config.RemoveChannel(r.Context(), streamOf(r))
 }
 
-func (a channelsAPI) switchInput(r *http.Request, request SwitchRequest) (object, error) {
+func (a channelsAPI) switchInput(r *http.Request, request client.SwitchRequest) (object, error) {
 	if strings.TrimSpace(request.Input) == "" {
-		return nil, jsonapi.BadField("input", "is missing; it is the name or the number of an input, or "+AutoInput)
+		return nil, jsonapi.BadField("input", "is missing; it is the name or the number of an input, or "+client.AutoInput)
 	}
 	channel, err := a.channels.Switch(r.Context(), streamOf(r), request.Input)
 	if err != nil {
 		return nil, err
 	}
-	at := slices.IndexFunc(channel.Inputs, func(in ChannelInput) bool { return in.Pinned })
+	at := slices.IndexFunc(channel.Inputs, func(in client.ChannelInput) bool { return in.Pinned })
 	if at < 0 {
-		jsonapi.AuditDetail(r, "input", AutoInput)
+		jsonapi.AuditDetail(r, "input", client.AutoInput)
 		return jsonapi.WithData(channel), nil
 	}
 	pinned := channel.Inputs[at]

@@ -15,7 +15,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 	"srsx/test/kit/proxytest"
 	"srsx/test/kit/waittest"
 )
@@ -53,7 +53,7 @@ func TestEventsContinueAfterHotRestart(t *testing.T) {
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
-	go func() { ended <- admin.NewClient(server.URL, "", nil).Events(ctx, follow) }()
+	go func() { ended <- client.New(server.URL, "", nil).Events(ctx, follow) }()
 	n := 0
 	waittest.Eventually(t, "the client has subscribed", func() bool {
 		n++
@@ -84,7 +84,7 @@ func TestStreamOfEventsThatNeverBeginsIsAnError(t *testing.T) {
 	defer server.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), proxytest.Timeout)
 	defer cancel()
-	err := admin.NewClient(server.URL, "", nil).Events(ctx, func([]byte) error { return nil })
+	err := client.New(server.URL, "", nil).Events(ctx, func([]byte) error { return nil })
 	if !errors.Is(err, io.ErrUnexpectedEOF) || asked != 1 {
 		t.Errorf("Events = %v after %d requests; want an error after one", err, asked)
 	}
@@ -101,12 +101,12 @@ func TestRefusalOfALargeBodyArrives(t *testing.T) {
 	server.Start()
 	defer server.Close()
 
-	client := admin.NewClient(server.URL, "", nil)
+	api := client.New(server.URL, "", nil)
 	file := make([]byte, 16<<20)
 
 	for range 50 {
-		_, err := client.Call(t.Context(), http.MethodPut, "/", bytes.NewReader(file))
-		if refusal, ok := errors.AsType[*admin.CallError](err); !ok || refusal.Status != http.StatusUnauthorized {
+		_, err := api.Call(t.Context(), http.MethodPut, "/", bytes.NewReader(file))
+		if refusal, ok := errors.AsType[*client.CallError](err); !ok || refusal.Status != http.StatusUnauthorized {
 			t.Fatalf("Call = %v; want the refusal with 401", err)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/admin/client"
 	"srsx/proxy/admin/jsonapi"
 	"srsx/proxy/admin/peers"
 )
@@ -22,7 +23,7 @@ var (
 type clusterAPI struct {
 	cluster  Cluster // nil: no Raft cluster
 	state    sharedState
-	members  func() []Member
+	members  func() []client.Member
 	peers    *peers.Group
 	leader   func() string
 	decisive func() error
@@ -137,14 +138,14 @@ func (a *clusterAPI) removeKey(r *http.Request) (object, error) {
 }
 
 func (a *clusterAPI) listMembers(r *http.Request) (object, error) {
-	var members []Member
+	var members []client.Member
 	var asking sync.WaitGroup
 	asking.Go(func() { members = slices.Clip(a.members()) })
 	edges := a.peers.Edges(r.Context())
 	asking.Wait()
 
 	for _, e := range edges {
-		members = append(members, Member{
+		members = append(members, client.Member{
 			Name: e.Name, Addr: e.Addr, State: string(e.State), Role: "outside", Serves: string(proxy.RoleEdge),
 			Version: e.Version, Streams: e.Streams, Sessions: e.Sessions,
 		})

@@ -13,6 +13,7 @@ import (
 	"srsx/lb"
 	"srsx/lb/group"
 	"srsx/proxy"
+	"srsx/proxy/admin/client"
 	"srsx/proxy/admin/doctor"
 	"srsx/proxy/admin/peers"
 	"srsx/proxy/origin/advice"
@@ -46,7 +47,7 @@ type Backups interface {
 	// missing entries from another cluster's snapshot.
 	SaveSnapshot(ctx context.Context, w io.Writer) error
 	RestoreSnapshot(ctx context.Context, r io.Reader, options MergeOptions) (Restored, error)
-	Learn(ctx context.Context, r io.Reader, options MergeOptions) (Learnt, error)
+	Learn(ctx context.Context, r io.Reader, options MergeOptions) (client.Learnt, error)
 }
 
 // MergeOptions say what a fleet takes from a snapshot.
@@ -64,7 +65,7 @@ type Restored struct {
 type Shared interface {
 	// Freshness describes this peer's copy of the state. Barrier waits, with a timeout, until the
 	// copy has all acknowledged changes.
-	Freshness() Freshness
+	Freshness() client.Freshness
 	Barrier(ctx context.Context) error
 	// ForceLeave removes another peer permanently.
 	ForceLeave(ctx context.Context, name string) error
@@ -79,12 +80,12 @@ type Cluster interface {
 
 	// Servers lists the Raft members. RemoveServer and TransferLeadership take a name or an id.
 	// With an empty name, TransferLeadership picks the best voter.
-	Servers() []RaftServer
+	Servers() []client.RaftServer
 	RemoveServer(ctx context.Context, name string) error
 	TransferLeadership(ctx context.Context, name string) error
 
 	// The keyring methods act on every reachable peer.
-	Keys(ctx context.Context) ([]KeyStatus, error)
+	Keys(ctx context.Context) ([]client.KeyStatus, error)
 	InstallKey(ctx context.Context, key string) error
 	UseKey(ctx context.Context, fingerprint string) error
 	RemoveKey(ctx context.Context, fingerprint string) error
@@ -92,14 +93,14 @@ type Cluster interface {
 
 // Config configures a [Server]. Zero values mean the defaults.
 type Config struct {
-	Balancer lb.Balancer     // required
-	Store    lb.Store        // required for stream keys
-	Sessions Sessions        // required
-	Members  func() []Member // required
-	Edges    peers.Edges     // default: none
-	HasEdges func() bool     // whether a token has the role Edge; optional
-	Pulls    func() []Pull   // required for its route
-	Leader   func() string   // the leader's name, or ""; required
+	Balancer lb.Balancer            // required
+	Store    lb.Store               // required for stream keys
+	Sessions Sessions               // required
+	Members  func() []client.Member // required
+	Edges    peers.Edges            // default: none
+	HasEdges func() bool            // whether a token has the role Edge; optional
+	Pulls    func() []client.Pull   // required for its route
+	Leader   func() string          // the leader's name, or ""; required
 	// LastChange is Leader for the events, with why the one before has gone. Default: there is no reason.
 	LastChange func() (leader, reason string)
 	Node       string              // this peer's name

@@ -6,21 +6,22 @@ import (
 	"strconv"
 
 	"srsx/lb"
+	"srsx/proxy/admin/client"
 	"srsx/proxy/admin/jsonapi"
 )
 
-// Configuration is the configuration of this peer and the one that the cluster shares. [Client] has a
+// Configuration is the configuration of this peer and the one that the cluster shares. [client.Client] has a
 // method for each of these.
 type Configuration interface {
-	Effective() EffectiveConfig
-	History() []ConfigVersion
-	Version(number int) (ConfigVersion, error)
-	Peers(ctx context.Context) []PeerConfig
-	Diff(ctx context.Context, r ConfigRequest) (ConfigChange, error)
-	Apply(ctx context.Context, r ConfigRequest, by string) (ConfigChange, error)
-	Reload(ctx context.Context) (Reloaded, error)
+	Effective() client.EffectiveConfig
+	History() []client.ConfigVersion
+	Version(number int) (client.ConfigVersion, error)
+	Peers(ctx context.Context) []client.PeerConfig
+	Diff(ctx context.Context, r client.ConfigRequest) (client.ConfigChange, error)
+	Apply(ctx context.Context, r client.ConfigRequest, by string) (client.ConfigChange, error)
+	Reload(ctx context.Context) (client.Reloaded, error)
 	// AddChannel and RemoveChannel return when the change is committed, and in force at this peer.
-	AddChannel(ctx context.Context, name lb.Stream, r ChannelRequest) (warnings []string, err error)
+	AddChannel(ctx context.Context, name lb.Stream, r client.ChannelRequest) (warnings []string, err error)
 	RemoveChannel(ctx context.Context, name lb.Stream) error
 }
 
@@ -32,13 +33,13 @@ type configAPI struct{ config Configuration }
 
 func (a configAPI) operations() []operation {
 	return []operation{
-		{route: "GET /api/v1/config", do: a.show, id: "getConfig", data: EffectiveConfig{}},
-		{route: "PUT /api/v1/config", do: a.apply, id: "applyConfig", body: ConfigRequest{}, data: ConfigChange{}},
-		{route: "POST /api/v1/config/diff", do: a.diff, id: "diffConfig", body: ConfigRequest{}, data: ConfigChange{}},
+		{route: "GET /api/v1/config", do: a.show, id: "getConfig", data: client.EffectiveConfig{}},
+		{route: "PUT /api/v1/config", do: a.apply, id: "applyConfig", body: client.ConfigRequest{}, data: client.ConfigChange{}},
+		{route: "POST /api/v1/config/diff", do: a.diff, id: "diffConfig", body: client.ConfigRequest{}, data: client.ConfigChange{}},
 		{route: "GET /api/v1/config/versions", do: a.history, id: "listConfigVersions", data: configVersionList{}},
-		{route: "GET /api/v1/config/versions/{version}", do: a.version, id: "getConfigVersion", data: ConfigVersion{}},
+		{route: "GET /api/v1/config/versions/{version}", do: a.version, id: "getConfigVersion", data: client.ConfigVersion{}},
 		{route: "GET /api/v1/config/peers", do: a.peers, id: "listPeerConfigs", data: peerConfigList{}},
-		{route: "POST /api/v1/reload", do: a.reload, id: "reload", body: none{}, data: Reloaded{}},
+		{route: "POST /api/v1/reload", do: a.reload, id: "reload", body: none{}, data: client.Reloaded{}},
 	}
 }
 
@@ -87,7 +88,7 @@ func (a configAPI) apply(r *http.Request) (object, error) {
 	return jsonapi.WithData(change), err
 }
 
-func readConfigRequest(r *http.Request) (request ConfigRequest, err error) {
+func readConfigRequest(r *http.Request) (request client.ConfigRequest, err error) {
 	err = jsonapi.DecodeUpTo(r, maxConfigBody, &request)
 	if err == nil && request.Text != "" && request.To != nil {
 		err = jsonapi.BadField("to", "cannot be used with text")

@@ -18,6 +18,7 @@ import (
 	"srsx/lb"
 	"srsx/lb/group"
 	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 	"srsx/test/kit/waittest"
 )
 
@@ -32,7 +33,7 @@ func TestEventsReachTheClientLive(t *testing.T) {
 	seen := make(chan struct{}, 1)
 	done := make(chan error, 1)
 	go func() {
-		done <- admin.NewClient(server.URL, "", nil).Events(ctx, func(event []byte) error {
+		done <- client.New(server.URL, "", nil).Events(ctx, func(event []byte) error {
 			if strings.Contains(string(event), `"kind":"origin-up"`) { // skip leader events
 				select {
 				case seen <- struct{}{}:

@@ -11,6 +11,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 	"srsx/proxy/admin/doctor"
 	"srsx/proxy/session/routing"
 )
@@ -18,7 +19,7 @@ import (
 // partitioned is the state of a peer that cannot reach a leader.
 type partitioned struct{ admin.Shared }
 
-func (partitioned) Freshness() admin.Freshness { return admin.Freshness{Applied: 7, Stale: true} }
+func (partitioned) Freshness() client.Freshness { return client.Freshness{Applied: 7, Stale: true} }
 
 func TestPartitionedPeerMarksResponsesStale(t *testing.T) {
 	var router *routing.Router
@@ -43,8 +44,8 @@ func TestPartitionedPeerMarksResponsesStale(t *testing.T) {
 }
 
 func TestFreshnessSurvivesJSON(t *testing.T) {
-	var got admin.Freshness
-	want := admin.Freshness{Applied: 7, LastContact: 1500 * time.Millisecond, Stale: true}
+	var got client.Freshness
+	want := client.Freshness{Applied: 7, LastContact: 1500 * time.Millisecond, Stale: true}
 	if text, _ := json.Marshal(want); json.Unmarshal(text, &got) != nil || got != want {
 		t.Errorf("%s is read as %+v; want %+v", text, got, want)
 	}

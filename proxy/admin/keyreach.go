@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"srsx/lb"
+	"srsx/proxy/admin/client"
 	"srsx/proxy/admin/jsonapi"
 	"srsx/proxy/session/access"
 	"srsx/proxy/session/identify"
@@ -101,7 +102,7 @@ func (l lockReach) closedProtocols(s lb.Stream) (protocols []string) {
 	return protocols
 }
 
-func (l lockReach) locksOn(view access.View, address Address) []lb.Stream {
+func (l lockReach) locksOn(view access.View, address client.Address) []lb.Stream {
 	request, err := l.rules.RequestOf(address.URL, l.key.Publish)
 	if err != nil { // it is refused with or without locks
 		return nil

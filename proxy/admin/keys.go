@@ -14,6 +14,7 @@ import (
 	"srsx/lb"
 	"srsx/lb/group"
 	"srsx/proxy"
+	"srsx/proxy/admin/client"
 	"srsx/proxy/admin/jsonapi"
 	"srsx/proxy/admin/peers"
 	"srsx/proxy/inet/urltext"
@@ -28,7 +29,7 @@ type Site interface {
 	// StreamOf returns the stream that a client gets at this site when it asks for s.
 	StreamOf(s lb.Stream) (lb.Stream, error)
 	// Addresses returns a stream's address for each protocol that is on. query may be empty.
-	Addresses(s lb.Stream, publish bool, query string) []Address
+	Addresses(s lb.Stream, publish bool, query string) []client.Address
 	// Server returns the RTMP URL of a stream's app, or "" if RTMP is off.
 	Server(s lb.Stream) string
 }
@@ -46,7 +47,7 @@ type ClientRules interface {
 	View() access.View
 	// RequestOf and Explain fail only for a URL that names no stream.
 	RequestOf(url string, publish bool) (proxy.Request, error)
-	Explain(url string, from netip.Addr, publish bool) (AccessDecision, error)
+	Explain(url string, from netip.Addr, publish bool) (client.AccessDecision, error)
 }
 
 const (
@@ -66,29 +67,29 @@ type keysAPI struct {
 
 func (a *keysAPI) operations() []operation {
 	return []operation{
-		{route: "POST /api/v1/keys", do: withBody(a.create), id: "createKey", body: KeyRequest{}, data: CreatedKey{}},
+		{route: "POST /api/v1/keys", do: withBody(a.create), id: "createKey", body: client.KeyRequest{}, data: client.CreatedKey{}},
 		{
 			route: "GET /api/v1/keys", do: a.state.orConsistent(a.list),
 			id: "listKeys", query: "stream prefix note start:integer count:integer consistent:boolean", data: streamKeyList{},
 		},
-		{route: "GET /api/v1/keys/{id}", do: a.get, id: "getKey", data: StreamKey{}},
+		{route: "GET /api/v1/keys/{id}", do: a.get, id: "getKey", data: client.StreamKey{}},
 		{route: "DELETE /api/v1/keys/{id}", do: confirmed(a.revoke), id: "revokeKey", query: "strict:boolean"},
 		{route: "POST /api/v1/locks/open", do: withBody(a.open), id: "openStream", body: OpenRequest{}},
 		{route: "POST /api/v1/locks/open-unused", do: withBody(a.openUnused), id: "openUnusedLocks", body: UnusedLocksRequest{}, data: UnusedLocks{}},
 		{route: "POST /api/v1/preview", do: withBody(a.preview), id: "previewStream", body: PreviewRequest{}, data: Preview{}},
-		{route: "POST /api/v1/shows/end", do: withBody(a.endShow), id: "endShow", body: EndShowRequest{}, data: EndedShow{}},
-		{route: "POST /api/v1/access/explain", do: withBody(a.explain), id: "explainAccess", body: AccessQuestion{}, data: AccessDecision{}},
+		{route: "POST /api/v1/shows/end", do: withBody(a.endShow), id: "endShow", body: client.EndShowRequest{}, data: client.EndedShow{}},
+		{route: "POST /api/v1/access/explain", do: withBody(a.explain), id: "explainAccess", body: client.AccessQuestion{}, data: client.AccessDecision{}},
 	}
 }
 
-func viewKey(k streamkey.Key) StreamKey {
-	return StreamKey{
+func viewKey(k streamkey.Key) client.StreamKey {
+	return client.StreamKey{
 		ID: k.ID, Stream: k.Stream.String(), Display: k.Stream.Short(), Play: !k.Publish,
 		Created: k.Created, Expires: k.Expires, Expired: k.IsExpired(), Note: k.Note,
 	}
 }
 
-func (a *keysAPI) create(r *http.Request, request KeyRequest) (object, error) {
+func (a *keysAPI) create(r *http.Request, request client.KeyRequest) (object, error) {
 	if len(jsonapi.Warnings(r)) > 0 { // a mistyped "play" or "for" would give more than was meant
 		return nil, jsonapi.Refuse(http.StatusBadRequest, "no key was created, because the request has a field that would be ignored")
 	}
@@ -142,7 +143,7 @@ func (a *keysAPI) create(r *http.Request, request KeyRequest) (object, error) {
 		jsonapi.Warn(r, key.Stream.Short()+" is a channel, which refuses all publishers; create the key for one of its inputs")
 	}
 
-	created := CreatedKey{
+	created := client.CreatedKey{
 		StreamKey: viewKey(key), Secret: secret, Server: site.Server(key.Stream), Addresses: site.Addresses(key.Stream, key.Publish, "key="+secret),
 	}
 	if key.Publish {
@@ -170,7 +171,7 @@ func (a *keysAPI) reportLock(r *http.Request, before access.View, key streamkey.
 }
 
 // keyOf checks a request, and returns the key that it asks for.
-func keyOf(request KeyRequest, site Site) (key streamkey.Key, err error) {
+func keyOf(request client.KeyRequest, site Site) (key streamkey.Key, err error) {
 	key.Publish = !request.Play
 	key.Stream, err = keyedStream(request.Stream, site)
 	if err != nil {
@@ -243,7 +244,7 @@ func (a *keysAPI) list(r *http.Request) (object, error) {
 	if err != nil {
 		return nil, err
 	}
-	views := make([]StreamKey, len(keys))
+	views := make([]client.StreamKey, len(keys))
 	for i, key := range keys {
 		views[i] = viewKey(key)
 	}

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"srsx/lb/local"
+	"srsx/proxy/admin/client"
 	"srsx/proxy/session/routing"
 )
 
@@ -304,7 +305,7 @@ func (s schemas) ofStruct(t reflect.Type) object {
 		return object{"type": "object"}
 	}
 	name := strings.TrimSuffix(t.Name(), "View")
-	if t.PkgPath() == reflect.TypeFor[HealthList]().PkgPath() { // its names are plain only within their package
+	if t.PkgPath() == reflect.TypeFor[client.HealthList]().PkgPath() { // its names are plain only within their package
 		name = "Health" + name
 	}
 	if name != "" {

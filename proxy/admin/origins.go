@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/proxy/admin/client"
 	"srsx/proxy/admin/jsonapi"
 	"srsx/proxy/origin/discovery"
 	"srsx/proxy/origin/kind"
@@ -46,32 +47,32 @@ func (a *originsAPI) operations() []operation {
 
 // originView is an origin as the API shows it. Times are RFC 3339.
 type originView struct {
-	Name        string       `json:"name"`                  // its name for people: DeviceID, or else its id
-	ID          lb.OriginID  `json:"id"`                    // its server id, or the id in the configuration
-	DeviceID    string       `json:"device_id"`             // the name in its heartbeat; may be empty
-	IP          string       `json:"ip"`                    // the address of its host
-	Server      string       `json:"server"`                // the id that outlives a restart
-	Service     string       `json:"service"`               // the id of this run
-	PID         string       `json:"pid"`                   // the process id of this run
-	Kind        string       `json:"kind"`                  // its product, as in the setting kind; empty: not known yet
-	Version     string       `json:"version"`               // the product's version; empty if the origin does not tell
-	State       string       `json:"state"`                 // up, down or draining
-	WhyDown     string       `json:"why_down,omitempty"`    // why it is down, for people
-	DownCode    string       `json:"down_code,omitempty"`   // tls or silent_port; other failures have no code
-	Weight      uint32       `json:"weight"`                // its share of the load, relative to the others; 100 by default
-	MaxStreams  uint32       `json:"max_streams,omitempty"` // the most streams that it may get; absent: no limit
-	Labels      []string     `json:"labels,omitempty"`      // the pools that it belongs to
-	Static      bool         `json:"static"`                // it comes from the configuration, and not from a heartbeat
-	Streams     int          `json:"streams"`               // the number of its streams, with copies
-	Endpoints   lb.Endpoints `json:"endpoints"`             // where it serves each protocol
-	LastSeen    *time.Time   `json:"last_seen"`             // the time of its last heartbeat; null: none
-	UpSince     time.Time    `json:"up_since"`              // when it last came up
-	DrainUntil  *time.Time   `json:"drain_until,omitempty"` // when its drain ends the remaining sessions
-	Moving      bool         `json:"moving"`                // its drain moves the streams away
-	OnlyMovable bool         `json:"only_movable"`          // its drain moves only the streams whose clients can all follow
-	Found       int          `json:"found,omitempty"`       // the number of streams that came without srsx; omitted in lists
-	Load        *lb.Load     `json:"load,omitempty"`        // the origin's own latest figures
-	Freshness   *Freshness   `json:"freshness,omitempty"`   // how current this peer's state is; omitted in lists
+	Name        string            `json:"name"`                  // its name for people: DeviceID, or else its id
+	ID          lb.OriginID       `json:"id"`                    // its server id, or the id in the configuration
+	DeviceID    string            `json:"device_id"`             // the name in its heartbeat; may be empty
+	IP          string            `json:"ip"`                    // the address of its host
+	Server      string            `json:"server"`                // the id that outlives a restart
+	Service     string            `json:"service"`               // the id of this run
+	PID         string            `json:"pid"`                   // the process id of this run
+	Kind        string            `json:"kind"`                  // its product, as in the setting kind; empty: not known yet
+	Version     string            `json:"version"`               // the product's version; empty if the origin does not tell
+	State       string            `json:"state"`                 // up, down or draining
+	WhyDown     string            `json:"why_down,omitempty"`    // why it is down, for people
+	DownCode    string            `json:"down_code,omitempty"`   // tls or silent_port; other failures have no code
+	Weight      uint32            `json:"weight"`                // its share of the load, relative to the others; 100 by default
+	MaxStreams  uint32            `json:"max_streams,omitempty"` // the most streams that it may get; absent: no limit
+	Labels      []string          `json:"labels,omitempty"`      // the pools that it belongs to
+	Static      bool              `json:"static"`                // it comes from the configuration, and not from a heartbeat
+	Streams     int               `json:"streams"`               // the number of its streams, with copies
+	Endpoints   lb.Endpoints      `json:"endpoints"`             // where it serves each protocol
+	LastSeen    *time.Time        `json:"last_seen"`             // the time of its last heartbeat; null: none
+	UpSince     time.Time         `json:"up_since"`              // when it last came up
+	DrainUntil  *time.Time        `json:"drain_until,omitempty"` // when its drain ends the remaining sessions
+	Moving      bool              `json:"moving"`                // its drain moves the streams away
+	OnlyMovable bool              `json:"only_movable"`          // its drain moves only the streams whose clients can all follow
+	Found       int               `json:"found,omitempty"`       // the number of streams that came without srsx; omitted in lists
+	Load        *lb.Load          `json:"load,omitempty"`        // the origin's own latest figures
+	Freshness   *client.Freshness `json:"freshness,omitempty"`   // how current this peer's state is; omitted in lists
 }
 
 // The values of an origin's down_code. Other failures have none.

@@ -15,6 +15,7 @@ import (
 	"srsx/lb/group"
 	"srsx/lb/locate"
 	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 	"srsx/proxy/admin/doctor"
 	"srsx/proxy/inet"
 )
@@ -42,7 +43,7 @@ func TestReferenceMatchesAccessRules(t *testing.T) {
 		c.Diagnose = func(context.Context) []doctor.Finding { return nil }
 		c.Configuration = emptyConfiguration{}
 		c.Origins.Senders = inet.Networks{netip.MustParsePrefix("192.0.2.1/32")} // the caller of httptest
-		c.Pulls = func() []admin.Pull { return nil }
+		c.Pulls = func() []client.Pull { return nil }
 		c.Locator = locate.New(locate.Config{
 			Group: group.New("p", "p"), Regions: func() *locate.Regions { return new(locate.Regions) }, IsGuarded: func(lb.Stream) bool { return false },
 		})
@@ -92,6 +93,6 @@ func TestReferenceShowsTheCompiledExample(t *testing.T) {
 // emptyConfiguration serves the routes that a reader may call.
 type emptyConfiguration struct{ admin.Configuration }
 
-func (emptyConfiguration) Effective() admin.EffectiveConfig         { return admin.EffectiveConfig{} }
-func (emptyConfiguration) History() []admin.ConfigVersion           { return nil }
-func (emptyConfiguration) Peers(context.Context) []admin.PeerConfig { return nil }
+func (emptyConfiguration) Effective() client.EffectiveConfig         { return client.EffectiveConfig{} }
+func (emptyConfiguration) History() []client.ConfigVersion           { return nil }
+func (emptyConfiguration) Peers(context.Context) []client.PeerConfig { return nil }

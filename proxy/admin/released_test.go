@@ -8,25 +8,26 @@ import (
 	"strings"
 	"testing"
 
-	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 )
 
-// releasedNames has the names by which a program for 0.6.0 uses the client.
+// releasedNames has the names by which programs use the client.
 var releasedNames = []any{
-	admin.NewClient, admin.OriginPath, admin.PlacementPath, admin.StreamHealthPath, admin.ErrNoPeer, admin.ErrNoteIgnored,
-	admin.AutoInput, admin.HealthPath, admin.MaxMoves, admin.ChannelAssigned, admin.ChannelSwitched,
-	admin.ChannelIdle, admin.ChannelOffAir, admin.ChannelOnAir, admin.ChannelStarting, admin.ChannelUnassigned, admin.ChannelUnknown,
-	func(admin.AccessDecision, admin.AccessQuestion) {},
-	func(admin.AddedChannel, admin.Channel, admin.ChannelEvent, admin.ChannelInput) {},
-	func(admin.ChannelOutput, admin.ChannelRequest, admin.SwitchRequest) {},
-	func(admin.Address, admin.CreatedKey, admin.KeyQuery, admin.KeyRequest, admin.StreamKey) {},
-	func(admin.CallError, *admin.Client, admin.Freshness, admin.KeyStatus, admin.Learnt) {},
-	func(admin.Member, admin.Pull, admin.RaftServer, admin.RefusedRegistration) {},
-	func(admin.Capacity, admin.OriginLoad, admin.Pool) {},
-	func(admin.PlannedLoad, admin.PlannedMove, admin.Rebalance, admin.RebalancePlan) {},
-	func(admin.ConfigChange, admin.ConfigRequest, admin.ConfigSection, admin.ConfigSetting) {},
-	func(admin.ConfigVersion, admin.EffectiveConfig, admin.PeerConfig, admin.Reloaded) {},
-	func(admin.HealthFilter, admin.HealthList, admin.HealthReport, admin.HealthSummary, admin.Verdict) {},
+	client.New, client.OriginPath, client.PlacementPath, client.StreamHealthPath, client.ErrNoPeer, client.ErrNoteIgnored,
+	client.AutoInput, client.HealthPath, client.MaxMoves, client.ChannelAssigned, client.ChannelSwitched,
+	client.ChannelIdle, client.ChannelOffAir, client.ChannelOnAir, client.ChannelStarting, client.ChannelUnassigned, client.ChannelUnknown,
+	func(client.AccessDecision, client.AccessQuestion) {},
+	func(client.AddedChannel, client.Channel, client.ChannelEvent, client.ChannelInput) {},
+	func(client.ChannelOutput, client.ChannelRequest, client.SwitchRequest) {},
+	func(client.Address, client.CreatedKey, client.KeyQuery, client.KeyRequest, client.StreamKey) {},
+	func(client.CallError, *client.Client, client.Freshness, client.KeyStatus, client.Learnt) {},
+	func(client.Member, client.Pull, client.RaftServer, client.RefusedRegistration) {},
+	func(client.Capacity, client.OriginLoad, client.Pool) {},
+	func(client.PlannedLoad, client.PlannedMove, client.Rebalance, client.RebalancePlan) {},
+	func(client.ConfigChange, client.ConfigRequest, client.ConfigSection, client.ConfigSetting) {},
+	func(client.ConfigVersion, client.EffectiveConfig, client.PeerConfig, client.Reloaded) {},
+	func(client.HealthFilter, client.HealthList, client.HealthReport, client.HealthSummary, client.Verdict) {
+	},
 }
 
 // Each line of the file is a field or a method of a released client. Lines may be added, but never changed.

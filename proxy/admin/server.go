@@ -1,3 +1,6 @@
+// Package admin is the system API, for the registration of origins, operators and monitoring.
+//
+// Package client calls that API from Go. [Server] and its configuration are internal. See docs/reference/api.md.
 package admin
 
 import (
@@ -13,6 +16,7 @@ import (
 
 	"srsx/lb"
 	"srsx/lb/jobs"
+	"srsx/proxy/admin/client"
 	"srsx/proxy/admin/jsonapi"
 	"srsx/proxy/admin/peers"
 	"srsx/proxy/admin/srsapi"
@@ -22,6 +26,8 @@ import (
 	"srsx/proxy/session/streamkey"
 	"srsx/proxy/transport/listen"
 )
+
+type object = jsonapi.Object
 
 // Server serves the system API. It only connects the parts that do the work, and each part declares
 // its routes in a method named operations.
@@ -217,7 +223,7 @@ func (s *Server) Admits(r *http.Request) bool {
 func (s *Server) HeartbeatBlock() string { return s.register.heartbeatBlock() }
 
 // Refused returns the refused registrations of all peers that answer.
-func (s *Server) Refused(ctx context.Context) []RefusedRegistration {
+func (s *Server) Refused(ctx context.Context) []client.RefusedRegistration {
 	return s.peers.Problems(ctx).Refused
 }
 

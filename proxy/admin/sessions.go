@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"srsx/lb"
+	"srsx/proxy/admin/client"
 	"srsx/proxy/admin/jsonapi"
 	"srsx/proxy/admin/peers"
 	"srsx/proxy/session/sessions"
@@ -19,7 +20,7 @@ import (
 type sessionsAPI struct {
 	peers *peers.Group
 	names *originNames
-	pulls func() []Pull
+	pulls func() []client.Pull
 }
 
 func (a *sessionsAPI) operations() []operation {
@@ -121,7 +122,7 @@ func (a *sessionsAPI) kick(r *http.Request) (object, error) {
 }
 
 type pullView struct {
-	Pull
+	client.Pull
 
 	Display  string `json:"display"`   // the stream's name for people, without the default vhost
 	FromName string `json:"from_name"` // the name of the upstream From

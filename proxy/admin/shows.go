@@ -5,10 +5,11 @@ import (
 	"strings"
 
 	"srsx/lb"
+	"srsx/proxy/admin/client"
 	"srsx/proxy/admin/jsonapi"
 )
 
-func (a *keysAPI) endShow(r *http.Request, request EndShowRequest) (object, error) {
+func (a *keysAPI) endShow(r *http.Request, request client.EndShowRequest) (object, error) {
 	stream, err := lb.ParseStream(request.Stream)
 	if err != nil {
 		return nil, jsonapi.BadField("stream", "is not app/name or vhost/app/name")
@@ -25,5 +26,5 @@ func (a *keysAPI) endShow(r *http.Request, request EndShowRequest) (object, erro
 		jsonapi.Warn(r, "an encoder at these peers stays connected, because they are silent or too old: "+strings.Join(missing, ", "))
 	}
 
-	return jsonapi.WithData(EndedShow{HadEncoder: hadEncoder}), nil
+	return jsonapi.WithData(client.EndedShow{HadEncoder: hadEncoder}), nil
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/proxy/admin/client"
 	"srsx/proxy/admin/jsonapi"
 	"srsx/proxy/inet/urltext"
 )
@@ -20,10 +21,10 @@ type SignRequest struct {
 
 // Signed is the response.
 type Signed struct {
-	Stream    string    `json:"stream"`    // [vhost/]app/name
-	Expires   time.Time `json:"expires"`   // when the signature stops admitting clients
-	Query     string    `json:"query"`     // the parameters to add to any address of the stream
-	Addresses []Address `json:"addresses"` // complete addresses with the Query
+	Stream    string           `json:"stream"`    // [vhost/]app/name
+	Expires   time.Time        `json:"expires"`   // when the signature stops admitting clients
+	Query     string           `json:"query"`     // the parameters to add to any address of the stream
+	Addresses []client.Address `json:"addresses"` // complete addresses with the Query
 }
 
 // Signer answers a request, whose stream and duration have been parsed. called is the host at which

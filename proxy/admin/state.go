@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"srsx/proxy/admin/client"
 	"srsx/proxy/admin/jsonapi"
 )
 
@@ -32,13 +33,13 @@ func (s sharedState) operations() []operation {
 		},
 		{
 			route: "POST /api/v1/snapshot", serve: transfer(s.learn),
-			id: "mergeSnapshot", query: "foreign:boolean", body: media(snapshotType), data: Learnt{},
+			id: "mergeSnapshot", query: "foreign:boolean", body: media(snapshotType), data: client.Learnt{},
 		},
 	}
 }
 
 // freshness returns nil for a single peer, whose state is always current.
-func (s sharedState) freshness() *Freshness {
+func (s sharedState) freshness() *client.Freshness {
 	if s.shared == nil {
 		return nil
 	}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/proxy/admin/client"
 	"srsx/proxy/admin/jsonapi"
 	"srsx/proxy/admin/peers"
 	"srsx/proxy/session/quality"
@@ -17,9 +18,9 @@ func (a streamHealthAPI) operations() []operation {
 	return []operation{
 		{
 			route: "GET /api/v1/health/streams", do: withPage(a.list),
-			id: "listStreamHealth", query: "trouble:boolean prefix start:integer count:integer", data: HealthList{},
+			id: "listStreamHealth", query: "trouble:boolean prefix start:integer count:integer", data: client.HealthList{},
 		},
-		{route: "GET /api/v1/health/streams/{vhost}/{app}/{name}", do: a.inspect, id: "inspectStream", data: HealthReport{}},
+		{route: "GET /api/v1/health/streams/{vhost}/{app}/{name}", do: a.inspect, id: "inspectStream", data: client.HealthReport{}},
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/proxy/admin/client"
 	"srsx/proxy/admin/peers"
 	"srsx/proxy/session/quality"
 )
@@ -18,21 +19,21 @@ type views struct {
 
 // placementView is a placement as the API shows it.
 type placementView struct {
-	Stream     string      `json:"stream"`                // vhost/app/name, with percent escapes
-	Display    string      `json:"display"`               // the stream's name for people, without the default vhost
-	VHost      string      `json:"vhost"`                 // the stream's vhost, without escapes
-	App        string      `json:"app"`                   // its app, without escapes
-	Name       string      `json:"name"`                  // its name, without escapes
-	Origin     lb.OriginID `json:"origin"`                // the id of its primary origin
-	OriginName string      `json:"origin_name"`           // the origin's name for people
-	Epoch      uint64      `json:"epoch"`                 // identifies this placement; a later one has a higher number
-	PlacedAt   time.Time   `json:"placed_at"`             // when the placement was made
-	Publishing bool        `json:"publishing"`            // the stream has a publisher
-	Sessions   int         `json:"sessions"`              // the number of its sessions at all peers
-	Source     string      `json:"source"`                // srsx; origin for a stream that came without srsx; empty without a publisher
-	Copies     []copyView  `json:"copies,omitempty"`      // its further origins
-	CannotMove string      `json:"cannot_move,omitempty"` // what keeps it from moving with all its clients
-	Freshness  *Freshness  `json:"freshness,omitempty"`   // how current this peer's state is; omitted in lists
+	Stream     string            `json:"stream"`                // vhost/app/name, with percent escapes
+	Display    string            `json:"display"`               // the stream's name for people, without the default vhost
+	VHost      string            `json:"vhost"`                 // the stream's vhost, without escapes
+	App        string            `json:"app"`                   // its app, without escapes
+	Name       string            `json:"name"`                  // its name, without escapes
+	Origin     lb.OriginID       `json:"origin"`                // the id of its primary origin
+	OriginName string            `json:"origin_name"`           // the origin's name for people
+	Epoch      uint64            `json:"epoch"`                 // identifies this placement; a later one has a higher number
+	PlacedAt   time.Time         `json:"placed_at"`             // when the placement was made
+	Publishing bool              `json:"publishing"`            // the stream has a publisher
+	Sessions   int               `json:"sessions"`              // the number of its sessions at all peers
+	Source     string            `json:"source"`                // srsx; origin for a stream that came without srsx; empty without a publisher
+	Copies     []copyView        `json:"copies,omitempty"`      // its further origins
+	CannotMove string            `json:"cannot_move,omitempty"` // what keeps it from moving with all its clients
+	Freshness  *client.Freshness `json:"freshness,omitempty"`   // how current this peer's state is; omitted in lists
 }
 
 func (v *views) placement(p lb.Placement, nameOf func(lb.OriginID) string, u peers.Usage) placementView {

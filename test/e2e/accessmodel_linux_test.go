@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 	"srsx/test/chaos"
 	"srsx/test/kit/waittest"
 )
@@ -163,7 +164,7 @@ func (m *accessModel) promise(viewer modelViewer, named []string) {
 func (m *accessModel) create() { m.createAt("live/cam" + strconv.Itoa(m.random.IntN(4))) }
 
 func (m *accessModel) createAt(stream string) (confirmed bool) {
-	var key admin.CreatedKey
+	var key client.CreatedKey
 	named, ok := m.command(&key, "key", "create", stream, "-play")
 	if ok {
 		m.valid = append(m.valid, modelViewer{stream, key.Secret})
@@ -208,7 +209,7 @@ func (m *accessModel) changeRule(rule modelViewer, args ...string) {
 	delete(m.refused, m.rule)
 	m.rule = modelViewer{}
 
-	var change admin.ConfigChange
+	var change client.ConfigChange
 	named, ok := m.command(&change, args...)
 	if !ok {
 		return
@@ -241,8 +242,8 @@ func (m *accessModel) meetForeignFleet() {
 	stream := m.valid[0].stream
 	backup := filepath.Join(m.t.TempDir(), "backup")
 
-	var created struct{ Data admin.CreatedKey }
-	_, answer := staging.Call(m.t, http.MethodPost, "/api/v1/keys", admin.KeyRequest{Stream: stream, Play: true})
+	var created struct{ Data client.CreatedKey }
+	_, answer := staging.Call(m.t, http.MethodPost, "/api/v1/keys", client.KeyRequest{Stream: stream, Play: true})
 	if err := json.Unmarshal([]byte(answer), &created); err != nil || created.Data.Secret == "" {
 		m.t.Fatalf("no key at staging: %s", answer)
 	}

@@ -18,7 +18,7 @@ import (
 	"github.com/redis/go-redis/v9"
 	"golang.org/x/sys/unix"
 
-	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 	"srsx/test/kit/netns"
 	"srsx/test/kit/peertest"
 	"srsx/test/kit/redistest"
@@ -136,7 +136,7 @@ func (f *modelFleet) restart(i int) {
 	f.start(p, f.raft.Flags...)
 
 	waittest.Within(f.t, time.Minute, p.Node+" has its rules", func() bool {
-		var config struct{ Data admin.EffectiveConfig }
+		var config struct{ Data client.EffectiveConfig }
 		status, body, _ := p.Try(f.t.Context(), http.MethodGet, "/api/v1/config", nil)
 
 		return status == http.StatusOK && json.Unmarshal(body, &config) == nil && config.Data.Problem == ""

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 	"srsx/test/kit/cameratest"
 	"srsx/test/kit/clips"
 	"srsx/test/kit/mediatest"
@@ -61,8 +61,8 @@ func TestThousandCamerasOutliveTheLeader(t *testing.T) {
 	cam := cameratest.Start(t, cameratest.Config{Clip: clips.Make(t, clips.Plain(), 2*time.Second)})
 	peers := startCameraPeers(t)
 	add := func(n int) error {
-		request := admin.ChannelRequest{Inputs: []string{fmt.Sprint(cam.Address, "?n=", n)}, OnDemand: true}
-		_, _, err := admin.NewClient(peers[n%len(peers)].System, "", nil).AddChannel(t.Context(), fmt.Sprint("live/cam", n), request)
+		request := client.ChannelRequest{Inputs: []string{fmt.Sprint(cam.Address, "?n=", n)}, OnDemand: true}
+		_, _, err := client.New(peers[n%len(peers)].System, "", nil).AddChannel(t.Context(), fmt.Sprint("live/cam", n), request)
 		return err
 	}
 

@@ -8,16 +8,17 @@ import (
 	"testing"
 
 	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 	"srsx/test/kit/peertest"
 )
 
 // noConfiguration answers what the console reads, for a page without an agent.
 type noConfiguration struct{ admin.Configuration }
 
-func (noConfiguration) Peers(context.Context) []admin.PeerConfig { return []admin.PeerConfig{} }
+func (noConfiguration) Peers(context.Context) []client.PeerConfig { return []client.PeerConfig{} }
 
-func (noConfiguration) Effective() admin.EffectiveConfig {
-	return admin.EffectiveConfig{Sections: []admin.ConfigSection{}}
+func (noConfiguration) Effective() client.EffectiveConfig {
+	return client.EffectiveConfig{Sections: []client.ConfigSection{}}
 }
 
 func TestConsoleNamesDriftAndAFailedReload(t *testing.T) {

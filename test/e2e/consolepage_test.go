@@ -22,6 +22,7 @@ import (
 	"srsx/lb"
 	"srsx/lb/local"
 	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 	"srsx/proxy/origin/detect"
 	"srsx/proxy/session/routing"
 	"srsx/proxy/web/address"
@@ -76,8 +77,8 @@ func servePage(t *testing.T, n int, access admin.Access) *page {
 		Configuration: noConfiguration{},
 		Balancer:      b, Sessions: routing.New(b, routing.Config{}), Gatherer: prometheus.NewRegistry(), Access: access,
 		Leader: func() string { return "peer1" }, Node: "peer1",
-		Members: func() []admin.Member {
-			return []admin.Member{{Name: "peer1", Addr: "10.0.0.1:12026", State: "alive", Role: "leader", Leader: true, Version: "v1"}}
+		Members: func() []client.Member {
+			return []client.Member{{Name: "peer1", Addr: "10.0.0.1:12026", State: "alive", Role: "leader", Leader: true, Version: "v1"}}
 		},
 		Console: pages,
 	})

@@ -17,7 +17,7 @@ import (
 	"syscall"
 	"testing"
 
-	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 	"srsx/test/kit/mediatest"
 	"srsx/test/kit/origintest"
 	"srsx/test/kit/peertest"
@@ -91,9 +91,9 @@ func TestRulesKeysAndHooksHoldAtAnEdgeWithAToken(t *testing.T) {
 	edge := peertest.Start(t, tokenEdgeOf(proxy))
 	kinds := viewerKinds(t, edge)
 
-	keys := make(map[string]admin.CreatedKey)
+	keys := make(map[string]client.CreatedKey)
 	for name, kind := range kinds {
-		keys[name] = createKey(t, proxy, admin.KeyRequest{Stream: kind.stream, Play: true})
+		keys[name] = createKey(t, proxy, client.KeyRequest{Stream: kind.stream, Play: true})
 		if err := kind.play("keyed=1&key=" + keys[name].Secret); err != nil {
 			t.Errorf("%s with a stream key: %v", name, err)
 		}
@@ -144,7 +144,7 @@ func TestPublishersPassAnEdgeWithAToken(t *testing.T) {
 	proxy.AwaitOrigins(t, 2)
 	edge := peertest.Start(t, tokenEdgeOf(proxy))
 
-	film := createKey(t, proxy, admin.KeyRequest{Stream: "live/film"})
+	film := createKey(t, proxy, client.KeyRequest{Stream: "live/film"})
 	encoder, err := srttest.Call(edge.SRT, film.Secret, "")
 	if err != nil {
 		t.Fatal(err)
@@ -152,7 +152,7 @@ func TestPublishersPassAnEdgeWithAToken(t *testing.T) {
 	t.Cleanup(func() { _ = encoder.Close() })
 	waittest.Eventually(t, "the film", func() bool { return overSRT.Publishing("live/film") })
 
-	cam := createKey(t, proxy, admin.KeyRequest{Stream: "live/cam"})
+	cam := createKey(t, proxy, client.KeyRequest{Stream: "live/cam"})
 	if _, err := rtctest.TryPublish(t, rtctest.Dial{URL: "http://" + edge.API + whip}); err == nil {
 		t.Error("WHIP without the key is admitted")
 	}
@@ -184,7 +184,7 @@ func TestClientsOfAnEdgeKeepTheirAddressesAndVHosts(t *testing.T) {
 
 	encoder, err := mediatest.Dial(t.Context(), live(edge.RTMP))
 	if err == nil {
-		err = encoder.Publish(createKey(t, proxy, admin.KeyRequest{Stream: "live/cam"}).Secret)
+		err = encoder.Publish(createKey(t, proxy, client.KeyRequest{Stream: "live/cam"}).Secret)
 	}
 	if err != nil {
 		t.Fatalf("a stream key as the name: %v", err)
@@ -234,7 +234,7 @@ func TestGuardedSegmentsNeedALinkAtAnEdgeWithAToken(t *testing.T) {
 	t.Parallel()
 
 	proxy := peertest.Start(t, peertest.Options{Config: publishedOrigin(t) + accessRules + edgeTokens})
-	key := createKey(t, proxy, admin.KeyRequest{Stream: "live/cam", Play: true})
+	key := createKey(t, proxy, client.KeyRequest{Stream: "live/cam", Play: true})
 	edge := peertest.Start(t, tokenEdgeOf(proxy))
 
 	firstLinkOf(t, "http://"+edge.HTTP+"/live/cam.m3u8?key=hushed")
@@ -339,10 +339,10 @@ func TestCommandsWarnOfEdgesWithAToken(t *testing.T) {
 	}
 	says(`admitted before stay \(2\).*hls from 203.0.113.1`, "config", "diff", file)
 
-	key := createKey(t, proxy, admin.KeyRequest{Stream: "live/other", Play: true})
+	key := createKey(t, proxy, client.KeyRequest{Stream: "live/other", Play: true})
 	twin.Signal(t, syscall.SIGSTOP)
 
-	_, err := admin.NewClient(proxy.System, "", nil).RevokeKey(t.Context(), key.ID)
+	_, err := client.New(proxy.System, "", nil).RevokeKey(t.Context(), key.ID)
 	if !strings.Contains(fmt.Sprint(err), "paris/edge") {
 		t.Errorf("a revocation that misses an edge: %v", err)
 	}

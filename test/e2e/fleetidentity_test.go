@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 	"srsx/test/kit/peertest"
 	"srsx/test/kit/redistest"
 	"srsx/test/kit/waittest"
@@ -46,9 +47,9 @@ func TestMigrateAsksBeforeItMixesFleets(t *testing.T) {
 	t.Parallel()
 
 	server := redistest.Start(t)
-	key := createKey(t, startRedisFleet(t, server, 1).peers[0], admin.KeyRequest{Stream: "live/test"})
+	key := createKey(t, startRedisFleet(t, server, 1).peers[0], client.KeyRequest{Stream: "live/test"})
 	raft := peertest.Start(t, peertest.Options{Node: "raft", Flags: []string{"-bootstrap-expect", "1"}})
-	createKey(t, raft, admin.KeyRequest{Stream: "live/news"})
+	createKey(t, raft, client.KeyRequest{Stream: "live/news"})
 
 	// The third run shows that the two are one fleet from then on.
 	for i, flag := range []string{"-foreign=false", "-foreign", "-foreign=false"} {
@@ -70,7 +71,7 @@ func TestClusterNamesThePeersThatAreStillInRedis(t *testing.T) {
 	for _, p := range []*peertest.Peer{behind, raft} { // equal rules need no -foreign
 		must(t, p, "config", "apply", yamlFile(t, "access: {publish: [{allow: keys}]}"))
 	}
-	key := createKey(t, behind, admin.KeyRequest{Stream: "live/test"})
+	key := createKey(t, behind, client.KeyRequest{Stream: "live/test"})
 
 	waittest.Eventually(t, "the doctor names the peer", func() bool {
 		must(t, raft, "migrate", "-from", "redis", "-to", "raft", "-once", "-redis-host", server.Addr)

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 	"srsx/test/kit/mediatest"
 	"srsx/test/kit/peertest"
 	"srsx/test/kit/waittest"
@@ -100,15 +100,15 @@ func TestGuestsOfAFrozenPeerGetNoOtherShow(t *testing.T) {
 	frozen := f.peers[(leader+1)%3]
 	other := f.peers[leader]
 
-	keyOf := func(request admin.KeyRequest) string { return "?key=" + createKey(t, other, request).Secret }
-	annasKey := keyOf(admin.KeyRequest{Stream: "live/room"})
-	bellasKey := keyOf(admin.KeyRequest{Stream: "live/room"})
-	seasonTicket := keyOf(admin.KeyRequest{Stream: "live/room", Play: true})
+	keyOf := func(request client.KeyRequest) string { return "?key=" + createKey(t, other, request).Secret }
+	annasKey := keyOf(client.KeyRequest{Stream: "live/room"})
+	bellasKey := keyOf(client.KeyRequest{Stream: "live/room"})
+	seasonTicket := keyOf(client.KeyRequest{Stream: "live/room", Play: true})
 
 	annaLeaves := startPerformer(t, other, "room"+annasKey, "anna")
 	regular := startGuest(t, frozen, "room"+seasonTicket, "anna")
 
-	ticket := keyOf(admin.KeyRequest{Stream: "live/room", Play: true, For: ticketTime.String()})
+	ticket := keyOf(client.KeyRequest{Stream: "live/room", Play: true, For: ticketTime.String()})
 	expiry := time.Now().Add(ticketTime)
 
 	guests := make([]*guest, 8)

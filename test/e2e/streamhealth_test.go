@@ -7,19 +7,19 @@ import (
 	"strings"
 	"testing"
 
-	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 	"srsx/test/kit/peertest"
 	"srsx/test/kit/redistest"
 	"srsx/test/kit/waittest"
 )
 
 // awaitReport waits until a peer describes a stream's health in a way.
-func awaitReport(t *testing.T, p *peertest.Peer, stream string, holds func(admin.HealthReport) bool) {
+func awaitReport(t *testing.T, p *peertest.Peer, stream string, holds func(client.HealthReport) bool) {
 	t.Helper()
-	var report admin.HealthReport
+	var report client.HealthReport
 	var err error
 	found := waittest.Poll(waittest.Timeout, func() bool {
-		report, err = admin.NewClient(p.System, "", nil).InspectStream(t.Context(), stream)
+		report, err = client.New(p.System, "", nil).InspectStream(t.Context(), stream)
 		return err == nil && holds(report)
 	})
 	if !found {
@@ -50,7 +50,7 @@ func TestAnyPeerReportsHealthAlsoAfterAHotRestart(t *testing.T) {
 			asked := f.peers[2]
 			awaitPublishing(t, startEncoders(t, live(publisher.RTMP), "s", 1))
 			requireNoLoss(t, startViewers(t, live(player.RTMP), "s", 1), 5)
-			isWhole := func(r admin.HealthReport) bool {
+			isWhole := func(r client.HealthReport) bool {
 				hasViewer := len(r.Audience) == 1 && r.Audience[0].Peer == player.Node
 				return r.Peer == publisher.Node && r.BitRate > 0 && r.Encoder != nil && hasViewer
 			}
@@ -74,7 +74,7 @@ func requireHealthCommands(t *testing.T, at *peertest.Peer, publisher, player st
 		return strings.Contains(must(t, at, "stream", "health", "-format", "short"), "live/s000")
 	})
 	waittest.Eventually(t, "the client lists the stream", func() bool {
-		list, err := admin.NewClient(at.System, "", nil).StreamHealth(t.Context(), admin.HealthFilter{Prefix: "live/s"})
-		return err == nil && slices.ContainsFunc(list.Streams, func(s admin.HealthSummary) bool { return s.Peer == publisher && s.Viewers == 1 })
+		list, err := client.New(at.System, "", nil).StreamHealth(t.Context(), client.HealthFilter{Prefix: "live/s"})
+		return err == nil && slices.ContainsFunc(list.Streams, func(s client.HealthSummary) bool { return s.Peer == publisher && s.Viewers == 1 })
 	})
 }

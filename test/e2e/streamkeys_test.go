@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"testing"
 
-	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 	"srsx/test/kit/mediatest"
 	"srsx/test/kit/origintest"
 	"srsx/test/kit/peertest"
@@ -19,9 +19,9 @@ import (
 	"srsx/test/kit/waittest"
 )
 
-func createKey(t *testing.T, p *peertest.Peer, request admin.KeyRequest) admin.CreatedKey {
+func createKey(t *testing.T, p *peertest.Peer, request client.KeyRequest) client.CreatedKey {
 	t.Helper()
-	key, warnings, err := admin.NewClient(p.System, "", nil).CreateKey(t.Context(), request)
+	key, warnings, err := client.New(p.System, "", nil).CreateKey(t.Context(), request)
 	if err != nil || len(warnings) > 0 {
 		t.Fatalf("create a key: %v %v", err, warnings)
 	}
@@ -30,7 +30,7 @@ func createKey(t *testing.T, p *peertest.Peer, request admin.KeyRequest) admin.C
 
 func revokeKey(t *testing.T, p *peertest.Peer, id string) {
 	t.Helper()
-	warnings, err := admin.NewClient(p.System, "", nil).RevokeKey(t.Context(), id)
+	warnings, err := client.New(p.System, "", nil).RevokeKey(t.Context(), id)
 	if err != nil || len(warnings) > 0 {
 		t.Fatalf("revoke a key: %v %v", err, warnings)
 	}
@@ -53,10 +53,10 @@ func TestStreamKeysHoldForViewersAtAProxyAndItsEdge(t *testing.T) {
 	proxy.AwaitOrigins(t, 3)
 	edge := peertest.Start(t, peertest.Options{Node: "edge", Flags: []string{"-role", "edge", "-non-voter", "-retry-join", proxy.Gossip}})
 	edge.AwaitOrigins(t, 3)
-	other := createKey(t, edge, admin.KeyRequest{Stream: "live/other", Play: true})
+	other := createKey(t, edge, client.KeyRequest{Stream: "live/other", Play: true})
 	for _, p := range []*peertest.Peer{proxy, edge} { // the edge's pulls would be further sessions at the proxy
 		for name, kind := range viewerKinds(t, p) {
-			key := createKey(t, proxy, admin.KeyRequest{Stream: kind.stream, Play: true})
+			key := createKey(t, proxy, client.KeyRequest{Stream: kind.stream, Play: true})
 			if err := kind.play("key=" + key.Secret); err != nil && (p == edge || name != "WebSocket-FLV") {
 				t.Errorf("%s at %s: %v", name, p.Node, err)
 			}
@@ -81,7 +81,7 @@ func TestRevocationEndsWebRTCAtAnotherPeer(t *testing.T) {
 	second := peertest.Start(t, peertest.Options{Node: "peer2", Flags: []string{"-non-voter", "-retry-join", first.Gossip}})
 	origin := rtctest.Start(t, rtctest.Config{Register: first.Register()})
 	second.AwaitOrigins(t, 1)
-	key := createKey(t, first, admin.KeyRequest{Stream: "live/cam"})
+	key := createKey(t, first, client.KeyRequest{Stream: "live/cam"})
 	if _, err := rtctest.TryPublish(t, rtctest.Dial{URL: "http://" + first.API + whip}); err == nil {
 		t.Error("WHIP without the key is admitted")
 	}
@@ -103,7 +103,7 @@ func TestStreamKeyIsAWholeSRTStreamID(t *testing.T) {
 	p.AwaitOrigins(t, 1)
 	for i, form := range []string{"KEY", "live/KEY", "#!::r=live/KEY,m=publish", "#!::r=live/NAME,key=KEY,m=publish"} {
 		name := fmt.Sprint("cam", i)
-		key := createKey(t, p, admin.KeyRequest{Stream: "live/" + name})
+		key := createKey(t, p, client.KeyRequest{Stream: "live/" + name})
 		conn, err := srttest.Call(p.SRT, strings.NewReplacer("KEY", key.Secret, "NAME", name).Replace(form), "")
 		if err != nil {
 			t.Fatalf("%s: %v", form, err)
@@ -124,7 +124,7 @@ func restartUnderAKeyedEncoder(t *testing.T) (p *installed, id string, old int) 
 	p = install(t, peertest.Options{})
 	origin := origintest.Start(t, origintest.Config{Register: p.Register()})
 	p.AwaitOrigins(t, 1)
-	key := createKey(t, p.Peer, admin.KeyRequest{Stream: "live/studio"})
+	key := createKey(t, p.Peer, client.KeyRequest{Stream: "live/studio"})
 	encoder, err := mediatest.Dial(t.Context(), live(p.RTMP))
 	if err == nil {
 		err = encoder.Publish(key.Secret)
@@ -174,9 +174,9 @@ func TestConsoleManagesKeysAndPlaysALockedStream(t *testing.T) {
 	heavy(t)
 	peer := peertest.Start(t, peertest.Options{Flags: []string{"-dev"}})
 	for i := range 52 {
-		createKey(t, peer, admin.KeyRequest{Stream: fmt.Sprintf("users/u%02d", i), For: "30d", Note: "<b>User</b> " + strconv.Itoa(i)})
+		createKey(t, peer, client.KeyRequest{Stream: fmt.Sprintf("users/u%02d", i), For: "30d", Note: "<b>User</b> " + strconv.Itoa(i)})
 	}
-	createKey(t, peer, admin.KeyRequest{Stream: "live/demo", Play: true})
+	createKey(t, peer, client.KeyRequest{Stream: "live/demo", Play: true})
 	b := newTab(t)
 	openConsole(t, b.ctx, peer, "keys")
 	b.sees("#keys", "live/demo", "<b>User</b> 7", "1 to 50 of 53")

@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"testing"
 
-	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 	"srsx/test/kit/mediatest"
 	"srsx/test/kit/peertest"
 	"srsx/test/kit/waittest"
@@ -27,8 +27,8 @@ func TestNoShowBeginsWhileAnOriginWithoutAnAPIPlaysTheLast(t *testing.T) {
 	other := f.peers[leader]
 	lost.AwaitOrigins(t, 1)
 
-	room := "room?key=" + createKey(t, other, admin.KeyRequest{Stream: "live/room"}).Secret
-	ticket := "room?key=" + createKey(t, other, admin.KeyRequest{Stream: "live/room", Play: true}).Secret
+	room := "room?key=" + createKey(t, other, client.KeyRequest{Stream: "live/room"}).Secret
+	ticket := "room?key=" + createKey(t, other, client.KeyRequest{Stream: "live/room", Play: true}).Secret
 
 	startPerformer(t, lost, room, "anna")
 	startGuest(t, other, ticket, "anna")

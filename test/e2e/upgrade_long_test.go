@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 	"srsx/test/kit/peertest"
 	"srsx/test/kit/redistest"
 	"srsx/test/kit/rtctest"
@@ -97,8 +97,8 @@ func (f *oldFleet) requireHealthBesideOlderPeers(t *testing.T, release string) {
 	for i, name := range []string{"at-new", "at-old"} {
 		awaitPublishing(t, []*encoder{startEncoder(t, live(f.peers[i].RTMP), name)})
 	}
-	awaitReport(t, f.peers[0], "live/at-new", func(r admin.HealthReport) bool { return r.BitRate > 0 })
-	awaitReport(t, f.peers[0], "live/at-old", func(r admin.HealthReport) bool {
+	awaitReport(t, f.peers[0], "live/at-new", func(r client.HealthReport) bool { return r.BitRate > 0 })
+	awaitReport(t, f.peers[0], "live/at-old", func(r client.HealthReport) bool {
 		releases := peertest.Releases()
 		if measures := slices.Index(releases, release) >= slices.Index(releases, "c0983238"); measures {
 			return r.BitRate > 0 && r.Peer == f.peers[1].Node

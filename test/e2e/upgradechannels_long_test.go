@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 	"srsx/test/kit/cameratest"
 	"srsx/test/kit/clips"
 	"srsx/test/kit/peertest"
@@ -93,7 +93,7 @@ type keyedEncoder struct {
 func (f *oldFleet) publishWithKey(t *testing.T, name string, at int) keyedEncoder {
 	t.Helper()
 
-	var created struct{ Data admin.CreatedKey }
+	var created struct{ Data client.CreatedKey }
 	if err := json.Unmarshal([]byte(must(t, f.peers[at], "key", "create", "live/"+name, "-format", "json")), &created); err != nil {
 		t.Fatal(err)
 	}
@@ -129,11 +129,11 @@ func (f *oldFleet) requireChannelsOnAir(t *testing.T) {
 	t.Helper()
 
 	for _, p := range f.peers {
-		client := admin.NewClient(p.System, "", nil)
+		api := client.New(p.System, "", nil)
 		for _, name := range []string{"live/show000", "live/show001", "live/show002"} {
 			waittest.Within(t, 30*time.Second, p.Node+" sees "+name+" on air", func() bool {
-				c, err := client.Channel(t.Context(), name)
-				return err == nil && c.State == admin.ChannelOnAir
+				c, err := api.Channel(t.Context(), name)
+				return err == nil && c.State == client.ChannelOnAir
 			})
 
 			must(t, p, "channel", "switch", name, "1")

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 	"srsx/test/kit/peertest"
 	"srsx/test/kit/waittest"
 )
@@ -28,7 +28,7 @@ func upgradeKeepsEdgeTokens(t *testing.T, release, backend string) {
 	f := startOldFleetWith(t, release, backend, edgeTokens)
 	register(t, f.fleet, "o1", "o2")
 	cam := f.publishWithKey(t, "cam", 0)
-	key := createKey(t, f.peers[0], admin.KeyRequest{Stream: "live/cam", Play: true})
+	key := createKey(t, f.peers[0], client.KeyRequest{Stream: "live/cam", Play: true})
 
 	// Edges of both releases link to the old proxies.
 	older := f.startTokenEdge(t, "older", f.binary)
@@ -70,7 +70,7 @@ func (f *oldFleet) startTokenEdge(t *testing.T, node, binary string) *installed 
 }
 
 // watchLocked requires that an edge refuses live/cam without a key, and returns a viewer that plays it with one.
-func watchLocked(t *testing.T, edge *installed, key admin.CreatedKey) *viewer {
+func watchLocked(t *testing.T, edge *installed, key client.CreatedKey) *viewer {
 	t.Helper()
 
 	err := admitted(t, "http://"+edge.HTTP+"/live/cam.flv", http.Header{})

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 	"srsx/proxy/media/m3u8"
 	"srsx/test/kit/waittest"
 )
@@ -29,7 +29,7 @@ func upgradeKeepsGuests(t *testing.T, release string) {
 
 	f := startOldFleet(t, release, "raft")
 	register(t, f.fleet, "o1", "o2")
-	key := createKey(t, f.peers[0], admin.KeyRequest{Stream: "live/cam", Play: true})
+	key := createKey(t, f.peers[0], client.KeyRequest{Stream: "live/cam", Play: true})
 	cam := f.publishWithKey(t, "cam", 0)
 	guests := []*viewer{watchLocked(t, f.installed[0], key), watchLocked(t, f.installed[2], key)}
 

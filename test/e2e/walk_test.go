@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 	"srsx/test/kit/peertest"
 	"srsx/test/kit/waittest"
 )
@@ -31,9 +31,9 @@ func (w walk) expect(p *peertest.Peer, want string, args ...string) {
 	}
 }
 
-func (w walk) createKey(p *peertest.Peer, stream string) admin.CreatedKey {
+func (w walk) createKey(p *peertest.Peer, stream string) client.CreatedKey {
 	w.t.Helper()
-	var created struct{ Data admin.CreatedKey }
+	var created struct{ Data client.CreatedKey }
 	if err := json.Unmarshal([]byte(must(w.t, p, "key", "create", stream, "-format", "json")), &created); err != nil {
 		w.t.Fatal(err)
 	}
@@ -42,7 +42,7 @@ func (w walk) createKey(p *peertest.Peer, stream string) admin.CreatedKey {
 }
 
 // publish starts ffmpeg with a stream key, as the whole of the stream's name.
-func (w walk) publish(p *peertest.Peer, key admin.CreatedKey, stream string) *peertest.Process {
+func (w walk) publish(p *peertest.Peer, key client.CreatedKey, stream string) *peertest.Process {
 	w.t.Helper()
 	ffmpeg := encode(w.t, "rtmp://"+p.RTMP+"/live/"+key.Secret)
 	waittest.Within(w.t, playerTimeout, "ffmpeg publishes "+stream, func() bool { return p.Placements(w.t)[stream].Publishing })

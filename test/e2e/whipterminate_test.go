@@ -15,7 +15,7 @@ import (
 
 	"github.com/pion/webrtc/v4"
 
-	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 	"srsx/test/kit/origintest"
 	"srsx/test/kit/peertest"
 	"srsx/test/kit/rtctest"
@@ -247,7 +247,7 @@ func endTerminatedEncoders(t *testing.T, otherBinary string) {
 		{"SIGTERM", func(*rtctest.Client, string) { _ = syscall.Kill(home.PID(), syscall.SIGTERM) }},
 	} {
 		t.Log(c.name)
-		key := createKey(t, home, admin.KeyRequest{Stream: "live/cam"})
+		key := createKey(t, home, client.KeyRequest{Stream: "live/cam"})
 		encoder := rtctest.Publish(t, rtctest.Dial{URL: "http://" + home.API + whip, Bearer: key.Secret})
 		player := playAt(t, origin)
 		requireUnbroken(t, player, 20)

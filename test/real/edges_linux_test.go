@@ -13,7 +13,7 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"srsx/lb"
-	"srsx/proxy/admin"
+	apiclient "srsx/proxy/admin/client"
 	"srsx/test/kit/peertest"
 	"srsx/test/kit/waittest"
 )
@@ -29,9 +29,9 @@ func TestEdgesOnTheInternet(t *testing.T) {
 	n := newInternet(t, studioOrigin(t))
 	front := "https://" + n.proxies[1].HTTP
 
-	var studio, ticket, crowd, leaked admin.CreatedKey
+	var studio, ticket, crowd, leaked apiclient.CreatedKey
 	n.command(0, &studio, "key", "create", "live/cam")
-	for _, key := range []*admin.CreatedKey{&ticket, &crowd, &leaked} {
+	for _, key := range []*apiclient.CreatedKey{&ticket, &crowd, &leaked} {
 		n.command(0, key, "key", "create", "live/cam", "-play")
 	}
 
@@ -79,7 +79,7 @@ func (n *internet) openBrowser(urls ...string) *browser {
 
 // awaitEdgeOf waits until the cluster lists some sessions of a key, all at edges and none at the avoided one. It
 // returns one of those edges.
-func (n *internet) awaitEdgeOf(key admin.CreatedKey, sessions int, avoided *rentedEdge) *rentedEdge {
+func (n *internet) awaitEdgeOf(key apiclient.CreatedKey, sessions int, avoided *rentedEdge) *rentedEdge {
 	n.t.Helper()
 
 	wanted := make(map[string]*rentedEdge)
@@ -101,7 +101,7 @@ func (n *internet) awaitEdgeOf(key admin.CreatedKey, sessions int, avoided *rent
 }
 
 // fill adds viewers to an edge until it refuses one, and waits until no proxy names it.
-func (n *internet) fill(e *rentedEdge, key admin.CreatedKey) {
+func (n *internet) fill(e *rentedEdge, key apiclient.CreatedKey) {
 	status := http.StatusOK
 	for i := 0; status == http.StatusOK && i <= edgeSessions; i++ {
 		status = n.watch(n.t.Context(), "https://"+e.HTTP+"/live/cam.flv?key="+key.Secret)

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"srsx/proxy/admin"
+	apiclient "srsx/proxy/admin/client"
 	"srsx/test/kit/netns"
 	"srsx/test/kit/peertest"
 	"srsx/test/kit/realorigin"
@@ -114,7 +115,7 @@ func (n *internet) command(at int, data any, args ...string) {
 }
 
 // peersOf returns the peer of each session with a key.
-func (n *internet) peersOf(key admin.CreatedKey) (peers []string) {
+func (n *internet) peersOf(key apiclient.CreatedKey) (peers []string) {
 	var list struct {
 		Sessions []struct {
 			Peer  string

@@ -14,7 +14,7 @@ import (
 
 	"github.com/chromedp/chromedp"
 
-	"srsx/proxy/admin"
+	apiclient "srsx/proxy/admin/client"
 	"srsx/test/kit/playertest"
 	"srsx/test/kit/waittest"
 )
@@ -23,7 +23,7 @@ import (
 func TestEdgesAreReplacedInTurn(t *testing.T) {
 	n := newInternet(t, studioOrigin(t))
 
-	var ticket admin.CreatedKey
+	var ticket apiclient.CreatedKey
 	n.command(0, &ticket, "key", "create", "live/cam", "-play")
 	startFFmpeg(t, n.network.Host(t), "-re", "-stream_loop", "-1", "-i", concert.record(t), "-c", "copy", "-f", "flv",
 		"rtmps://"+n.proxies[0].RTMP+"/live/cam")

@@ -14,7 +14,7 @@ import (
 	"testing"
 
 	"srsx/lb"
-	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 	"srsx/test/kit/peertest"
 )
 
@@ -142,12 +142,12 @@ func keyHolderRules(d direction, guarded []stream) string {
 
 // lock creates keys that no client gets. Unlike a pattern, a key is for one vhost, and some origins have none.
 func lock(t *testing.T, peer *peertest.Peer, guarded []stream) {
-	api := admin.NewClient(peer.System, "", nil)
+	api := client.New(peer.System, "", nil)
 	for _, s := range guarded {
 		for _, in := range []string{cmp.Or(s.vhost, lb.DefaultVHost), vhost} {
 			for _, toPlay := range []bool{false, true} {
 				name := lb.Stream{VHost: in, App: s.app, Name: s.name}.String()
-				if _, _, err := api.CreateKey(t.Context(), admin.KeyRequest{Stream: name, Play: toPlay}); err != nil {
+				if _, _, err := api.CreateKey(t.Context(), client.KeyRequest{Stream: name, Play: toPlay}); err != nil {
 					t.Fatalf("lock %s: %v", name, err)
 				}
 			}

@@ -12,7 +12,7 @@ import (
 	"github.com/bluenviron/gortsplib/v5/pkg/format"
 
 	"srsx/cmd/srsx/command"
-	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 	"srsx/test/kit/agenttest"
 	"srsx/test/kit/cameratest"
 	"srsx/test/kit/mediatest"
@@ -31,8 +31,8 @@ func TestCameraIsAddedCorrectedAndRemoved(t *testing.T) {
 	wrong := strings.Replace(cam.Address, cameratest.Password, cameratest.Password+"2", 1)
 	code, refused, _ := p.Run("channel", "add", "live/show", wrong, "-on-demand")
 	requireTexts(t, "a wrong password", refused, "refuses the login", "do: correct the user and the password")
-	awaitShow(t, p, "is idle, and still says why it failed", func(c admin.Channel) bool {
-		return c.State == admin.ChannelIdle && strings.Contains(c.Inputs[0].Warning, "refuses the login")
+	awaitShow(t, p, "is idle, and still says why it failed", func(c client.Channel) bool {
+		return c.State == client.ChannelIdle && strings.Contains(c.Inputs[0].Warning, "refuses the login")
 	})
 	if code != command.ExitFailed || cam.Refusals.Load() != 1 {
 		t.Errorf("exit code %d after %d logins; want 1 and 1", code, cam.Refusals.Load())
@@ -121,20 +121,20 @@ func TestChannelsThatCannotBeAddedOrRemoved(t *testing.T) {
 		t.Errorf("the password is in the log, or in the answer %s", answer)
 	}
 
-	request := admin.ChannelRequest{Inputs: []string{"@" + agenttest.WriteFile(t, "in/a")}}
-	_, _, err := admin.NewClient(p.System, "", nil).AddChannel(t.Context(), "cams/door", request)
+	request := client.ChannelRequest{Inputs: []string{"@" + agenttest.WriteFile(t, "in/a")}}
+	_, _, err := client.New(p.System, "", nil).AddChannel(t.Context(), "cams/door", request)
 	requireTexts(t, "a file of the peer", fmt.Sprint(err), "reads no @FILE")
 }
 
 func TestAddedChannelsOutlastEachOtherAndTheConfiguration(t *testing.T) {
 	t.Parallel()
 	p := agenttest.Start(t, agenttest.Options{})
-	client := admin.NewClient(p.System, "", nil)
+	api := client.New(p.System, "", nil)
 
 	var applications sync.WaitGroup
 	for n := range 16 { // two for each name
 		applications.Go(func() {
-			_, _, err := client.AddChannel(t.Context(), fmt.Sprint("cams/", n/2), admin.ChannelRequest{Inputs: []string{fmt.Sprint("in/", n)}, OnDemand: true})
+			_, _, err := api.AddChannel(t.Context(), fmt.Sprint("cams/", n/2), client.ChannelRequest{Inputs: []string{fmt.Sprint("in/", n)}, OnDemand: true})
 			if err != nil {
 				t.Error(err)
 			}
@@ -148,7 +148,7 @@ func TestAddedChannelsOutlastEachOtherAndTheConfiguration(t *testing.T) {
 		code, _, errs := p.Run(args...)
 		shown.WriteString(errs)
 
-		channels, total, err := client.ListChannels(t.Context(), 0, 0)
+		channels, total, err := api.ListChannels(t.Context(), 0, 0)
 		if code != 0 || total != 8 || !channels[0].OnDemand {
 			t.Fatalf("after %v (%s): %v, %v", args, errs, channels, err)
 		}

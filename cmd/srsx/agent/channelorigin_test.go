@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 	"srsx/test/kit/agenttest"
 	"srsx/test/kit/origintest"
 	"srsx/test/kit/waittest"
@@ -19,7 +19,7 @@ func TestChannelLogsInAndOutlastsAReloadToOnDemand(t *testing.T) {
 	awaitFrameOf(t, p.Play(t, "show"), "main")
 
 	p.ReloadWith(t, "channels: [{name: live/show, inputs: [live/main], on_demand: true}]", "configuration reloaded")
-	awaitShow(t, p, "has the new inputs", func(c admin.Channel) bool { return isOnAir(c) && len(c.Inputs) == 1 })
+	awaitShow(t, p, "has the new inputs", func(c client.Channel) bool { return isOnAir(c) && len(c.Inputs) == 1 })
 
 	if seen := o.Seen("publish"); len(seen) != 2 || seen[1].Name != "show?pass=sesame" {
 		t.Errorf("the origin has seen %+v; want the encoder, and the channel once with the query", seen)

@@ -10,7 +10,7 @@ import (
 	"srsx/lb"
 	"srsx/lb/jobs"
 	"srsx/proxy"
-	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 	"srsx/proxy/channel"
 	"srsx/proxy/channel/assign"
 	"srsx/proxy/channel/control"
@@ -22,7 +22,7 @@ func (a *agent) newChannels() *control.Controller {
 		Group: a.peers, Store: a.store, Timing: assign.DefaultTiming(a.config.RaftMultiplier),
 		Reserve: a.config.Role.IsEdge(), HasViewers: a.hasViewers, IsPublished: a.isPublished, IsGuarded: a.policy.IsGuarded,
 		OnReserved: func() { go a.endRivals() },
-		OnEvent:    func(e admin.ChannelEvent) { a.admin.AddChannelEvent(e) },
+		OnEvent:    func(e client.ChannelEvent) { a.admin.AddChannelEvent(e) },
 		Metrics:    a.registry, Log: a.log, ServeAlone: a.config.ServeAlone,
 	}
 

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"srsx/cmd/srsx/command"
-	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 	"srsx/test/kit/agenttest"
 	"srsx/test/kit/mediatest"
 	"srsx/test/kit/origintest"
@@ -40,17 +40,17 @@ func awaitFrameOf(t *testing.T, viewer *mediatest.Client, encoder string) {
 }
 
 // awaitShow waits until a peer describes live/show in a way.
-func awaitShow(t *testing.T, p *agenttest.Peer, what string, holds func(admin.Channel) bool) (show admin.Channel) {
+func awaitShow(t *testing.T, p *agenttest.Peer, what string, holds func(client.Channel) bool) (show client.Channel) {
 	t.Helper()
 	waittest.Eventually(t, "live/show "+what, func() bool {
 		var err error
-		show, err = admin.NewClient(p.System, "", nil).Channel(t.Context(), "live/show")
+		show, err = client.New(p.System, "", nil).Channel(t.Context(), "live/show")
 		return err == nil && holds(show)
 	})
 	return show
 }
 
-func isOnAir(c admin.Channel) bool { return c.State == admin.ChannelOnAir }
+func isOnAir(c client.Channel) bool { return c.State == client.ChannelOnAir }
 
 func TestChannelIsSwitchedAndChangedWhileItRuns(t *testing.T) {
 	t.Parallel()
@@ -77,7 +77,7 @@ func TestChannelIsSwitchedAndChangedWhileItRuns(t *testing.T) {
 
 	p.Publish(t, "third")
 	p.ReloadWith(t, "channels: [{name: live/show, inputs: [live/third, live/backup], input_timeout: 3s}]", "configuration reloaded")
-	awaitShow(t, p, "keeps its pin", func(c admin.Channel) bool { return c.Inputs[0].Name == "live/third" && c.Inputs[1].Pinned })
+	awaitShow(t, p, "keeps its pin", func(c client.Channel) bool { return c.Inputs[0].Name == "live/third" && c.Inputs[1].Pinned })
 	p.MustRun(t, "channel", "switch", "live/show", "auto")
 	backup.Stop()
 	awaitFrameOf(t, viewer, "third")
@@ -153,7 +153,7 @@ func TestChannelMovesToAnotherPeerWithItsPin(t *testing.T) {
 
 	others[first].Signals <- syscall.SIGTERM
 	others[first].Wait(t)
-	next := awaitShow(t, a, "has moved", func(c admin.Channel) bool { return isOnAir(c) && c.Peer != first })
+	next := awaitShow(t, a, "has moved", func(c client.Channel) bool { return isOnAir(c) && c.Peer != first })
 	if next.Input != "live/backup" || next.Pinned != "live/backup" || others[next.Peer].Metric(t, "srsx_channel_takeovers_total", "planned") != 1 {
 		t.Errorf("after the hand-over: %+v", next)
 	}
@@ -184,7 +184,7 @@ func TestSharedChannelsStayWithinTheNetworksAndShowNoKey(t *testing.T) {
 	code, _, refusal := p.Run("config", "apply", agenttest.WriteFile(t, withInput(private.URL)))
 	agenttest.RequireOneLine(t, "a private input", code, command.ExitFailed, refusal, "inputs[0]: 127.0.0.2 is not in -channel-allow")
 	shown := refusal + applyShared(t, p, withInput(allowed.URL))
-	awaitShow(t, p, "refuses the redirect", func(c admin.Channel) bool { return strings.Contains(c.Inputs[0].Reason, "-channel-allow") })
+	awaitShow(t, p, "refuses the redirect", func(c client.Channel) bool { return strings.Contains(c.Inputs[0].Reason, "-channel-allow") })
 	if reached.Load() > 0 {
 		t.Error("a redirect has led out of -channel-allow")
 	}

@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"testing"
 
-	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 	"srsx/test/kit/agenttest"
 	"srsx/test/kit/origintest"
 	"srsx/test/kit/waittest"
@@ -51,7 +51,7 @@ func locatedFLV(t *testing.T, p *agenttest.Peer, stream string, header ...string
 	t.Helper()
 
 	var answer struct {
-		Edges []struct{ Addresses []admin.Address }
+		Edges []struct{ Addresses []client.Address }
 	}
 	_, got := askAsViewer(t, "GET", "http://"+p.HTTP+"/locate.json?stream="+stream, &answer, header...)
 	if got.Get("Access-Control-Allow-Origin") != "*" || got.Get("Cache-Control") != "no-store" {

@@ -15,7 +15,7 @@ import (
 	"testing"
 
 	"srsx/cmd/srsx/command"
-	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 	"srsx/test/kit/agenttest"
 	"srsx/test/kit/origintest"
 	"srsx/test/kit/peertest"
@@ -114,23 +114,23 @@ func TestConfigAPIRefuses(t *testing.T) {
 	t.Parallel()
 	p := startWithoutOrigin(t, "")
 	applyShared(t, p, paidRule)
-	client := admin.NewClient(p.System, "", nil)
+	api := client.New(p.System, "", nil)
 	for _, test := range []struct {
-		request admin.ConfigRequest
+		request client.ConfigRequest
 		status  int
 		says    string
 	}{
-		{admin.ConfigRequest{Text: freeRule}, 400, "base is missing"},
-		{admin.ConfigRequest{Text: freeRule, Base: new(0)}, 409, "the current one is 1"},
-		{admin.ConfigRequest{Text: "# cut off", Base: new(1)}, 400, "no section"},
-		{admin.ConfigRequest{Text: "access: {play: [{keys: ['@" + agenttest.WriteFile(t, "k") + "']}]}", Base: new(1)}, 400, "reads no @FILE"},
-		{admin.ConfigRequest{Text: "origins: [{id: a, rtmp: ['203.0.113.7:1935']}]", Base: new(1)}, 400, "-origin-allow (at peer1)"},
-		{admin.ConfigRequest{Text: fmt.Sprintf("origins: [{id: a, rtmp: [%q]}]", p.RTMP), Base: new(1)}, 400, "own listener"},
-		{admin.ConfigRequest{To: new(7), Base: new(1)}, 404, "version 7"},
-		{admin.ConfigRequest{Text: strings.Repeat("#", 2<<20), Base: new(1)}, 413, "1024 KB"},
+		{client.ConfigRequest{Text: freeRule}, 400, "base is missing"},
+		{client.ConfigRequest{Text: freeRule, Base: new(0)}, 409, "the current one is 1"},
+		{client.ConfigRequest{Text: "# cut off", Base: new(1)}, 400, "no section"},
+		{client.ConfigRequest{Text: "access: {play: [{keys: ['@" + agenttest.WriteFile(t, "k") + "']}]}", Base: new(1)}, 400, "reads no @FILE"},
+		{client.ConfigRequest{Text: "origins: [{id: a, rtmp: ['203.0.113.7:1935']}]", Base: new(1)}, 400, "-origin-allow (at peer1)"},
+		{client.ConfigRequest{Text: fmt.Sprintf("origins: [{id: a, rtmp: [%q]}]", p.RTMP), Base: new(1)}, 400, "own listener"},
+		{client.ConfigRequest{To: new(7), Base: new(1)}, 404, "version 7"},
+		{client.ConfigRequest{Text: strings.Repeat("#", 2<<20), Base: new(1)}, 413, "1024 KB"},
 	} {
-		_, err := client.ApplyConfig(t.Context(), test.request)
-		if refusal, ok := errors.AsType[*admin.CallError](err); !ok || refusal.Status != test.status || !strings.Contains(refusal.Text, test.says) {
+		_, err := api.ApplyConfig(t.Context(), test.request)
+		if refusal, ok := errors.AsType[*client.CallError](err); !ok || refusal.Status != test.status || !strings.Contains(refusal.Text, test.says) {
 			t.Errorf("%.80q: %v; want %d, %s", test.request.Text, err, test.status, test.says)
 		}
 	}
@@ -141,13 +141,13 @@ func TestConfigAPIRefuses(t *testing.T) {
 
 func TestHistoryKeepsTheLastVersions(t *testing.T) {
 	t.Parallel()
-	client := admin.NewClient(startWithoutOrigin(t, "").System, "", nil)
+	api := client.New(startWithoutOrigin(t, "").System, "", nil)
 	for n := range 25 {
-		if _, err := client.ApplyConfig(t.Context(), admin.ConfigRequest{Text: fmt.Sprint("limits: {sessions: ", n+1, "}"), Base: &n}); err != nil {
+		if _, err := api.ApplyConfig(t.Context(), client.ConfigRequest{Text: fmt.Sprint("limits: {sessions: ", n+1, "}"), Base: &n}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	history, err := client.ConfigHistory(t.Context())
+	history, err := api.ConfigHistory(t.Context())
 	if err != nil || len(history) != 21 || history[0].Version != 25 || history[20].Version != 5 {
 		t.Errorf("history = %+v, %v; want versions 25 to 5", history, err)
 	}
@@ -285,7 +285,7 @@ func startMember(t *testing.T, name, config string, flags ...string) (p *agentte
 }
 
 func differing(ctx context.Context, p *agenttest.Peer) (names []string) {
-	peers, _ := admin.NewClient(p.System, "", nil).ConfigPeers(ctx)
+	peers, _ := client.New(p.System, "", nil).ConfigPeers(ctx)
 	for _, peer := range peers {
 		for _, section := range peer.Differs {
 			names = append(names, peer.Name+" "+section)

@@ -13,14 +13,15 @@ import (
 
 	"srsx/cmd/srsx/command"
 	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 	"srsx/test/kit/agenttest"
 	"srsx/test/kit/mediatest"
 	"srsx/test/kit/origintest"
 )
 
-func createKey(t *testing.T, p *agenttest.Peer, args ...string) admin.CreatedKey {
+func createKey(t *testing.T, p *agenttest.Peer, args ...string) client.CreatedKey {
 	t.Helper()
-	var answer struct{ Data admin.CreatedKey }
+	var answer struct{ Data client.CreatedKey }
 	err := json.Unmarshal([]byte(p.MustRun(t, append([]string{"key", "create", "-format", "json"}, args...)...)), &answer)
 	if err != nil {
 		t.Fatal(err)
@@ -106,22 +107,22 @@ func TestKeysThroughTheGoClient(t *testing.T) {
 	t.Parallel()
 	p := agenttest.Start(t, agenttest.Options{Config: "tokens: [{name: r, role: read, token: reader}]"})
 	p.StartOrigin(t, origintest.Config{})
-	api := admin.NewClient(p.System, "", nil)
-	var last admin.CreatedKey
+	api := client.New(p.System, "", nil)
+	var last client.CreatedKey
 	for _, stream := range []string{"live/c", "live/a", "tv/a", "live/b"} {
 		var err error
-		last, _, err = api.CreateKey(t.Context(), admin.KeyRequest{Stream: stream, For: "30d"})
+		last, _, err = api.CreateKey(t.Context(), client.KeyRequest{Stream: stream, For: "30d"})
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
-	reader := admin.NewClient(p.System, "reader", nil)
-	page, total, err := reader.ListKeys(t.Context(), admin.KeyQuery{Prefix: "live/", Start: 1, Count: 1})
+	reader := client.New(p.System, "reader", nil)
+	page, total, err := reader.ListKeys(t.Context(), client.KeyQuery{Prefix: "live/", Start: 1, Count: 1})
 	if err != nil || total != 3 || len(page) != 1 || page[0] != last.StreamKey {
 		t.Errorf("ListKeys = %v of %d, %v; want %v of 3", page, total, err, last.StreamKey)
 	}
-	_, _, err = reader.CreateKey(t.Context(), admin.KeyRequest{Stream: "live/a"})
-	if refused, _ := errors.AsType[*admin.CallError](err); refused == nil || refused.Status != http.StatusForbidden {
+	_, _, err = reader.CreateKey(t.Context(), client.KeyRequest{Stream: "live/a"})
+	if refused, _ := errors.AsType[*client.CallError](err); refused == nil || refused.Status != http.StatusForbidden {
 		t.Errorf("CreateKey with a read token = %v; want 403", err)
 	}
 	if status, answer := p.Local().Call(t, "POST", "/api/v1/keys", `{"stream": "live/z", "paly": true}`); status != http.StatusBadRequest {

@@ -16,6 +16,7 @@ import (
 	"srsx/fsm"
 	"srsx/lb"
 	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 )
 
 // ErrStopped is the cause with which a peer that stops cancels its tasks. It is no failure, and the
@@ -58,7 +59,7 @@ func (s API) RestoreSnapshot(ctx context.Context, r io.Reader) error {
 }
 
 // Merge calls [Merge] with the fleet's log.
-func (s API) Merge(ctx context.Context, other *fsm.State) (admin.Learnt, error) {
+func (s API) Merge(ctx context.Context, other *fsm.State) (client.Learnt, error) {
 	return Merge(ctx, s, other)
 }
 
@@ -79,11 +80,11 @@ func (s clusterAPI) Join(ctx context.Context, addrs ...string) error {
 
 func (s clusterAPI) Leave(ctx context.Context) error { return apiError(s.leave(ctx)) }
 
-func (s clusterAPI) Servers() []admin.RaftServer {
+func (s clusterAPI) Servers() []client.RaftServer {
 	leader := s.peer.Status().Leader
-	var views []admin.RaftServer
+	var views []client.RaftServer
 	for _, server := range s.peer.Servers() {
-		views = append(views, admin.RaftServer{
+		views = append(views, client.RaftServer{
 			Name: s.peer.NameOf(server.ID), ID: server.ID, Addr: server.Addr, Voter: server.Voter, Leader: server.ID == leader,
 		})
 	}
@@ -99,7 +100,7 @@ func (s clusterAPI) TransferLeadership(ctx context.Context, name string) error {
 	return apiError(s.peer.TransferLeadership(ctx, name))
 }
 
-func (s clusterAPI) Keys(ctx context.Context) ([]admin.KeyStatus, error) {
+func (s clusterAPI) Keys(ctx context.Context) ([]client.KeyStatus, error) {
 	rings, err := s.peer.Keys(ctx)
 	if err != nil && len(rings) == 0 {
 		return nil, apiError(err)
@@ -109,12 +110,12 @@ func (s clusterAPI) Keys(ctx context.Context) ([]admin.KeyStatus, error) {
 }
 
 // countKeys sums up the peers' rings. The key that most of them use comes first.
-func countKeys(rings map[string][]keyring.Fingerprint) []admin.KeyStatus {
-	byKey := make(map[keyring.Fingerprint]*admin.KeyStatus)
+func countKeys(rings map[string][]keyring.Fingerprint) []client.KeyStatus {
+	byKey := make(map[keyring.Fingerprint]*client.KeyStatus)
 	for _, ring := range rings {
 		for i, name := range ring {
 			if byKey[name] == nil {
-				byKey[name] = &admin.KeyStatus{Fingerprint: string(name), Total: len(rings)}
+				byKey[name] = &client.KeyStatus{Fingerprint: string(name), Total: len(rings)}
 			}
 			byKey[name].Peers++
 			if i == 0 {
@@ -123,12 +124,12 @@ func countKeys(rings map[string][]keyring.Fingerprint) []admin.KeyStatus {
 		}
 	}
 
-	keys := make([]admin.KeyStatus, 0, len(byKey))
+	keys := make([]client.KeyStatus, 0, len(byKey))
 	for _, status := range byKey {
 		keys = append(keys, *status)
 	}
 
-	slices.SortFunc(keys, func(a, b admin.KeyStatus) int { return b.Primary - a.Primary })
+	slices.SortFunc(keys, func(a, b client.KeyStatus) int { return b.Primary - a.Primary })
 
 	return keys
 }

@@ -18,7 +18,7 @@ import (
 	"srsx/lb/group"
 	"srsx/lb/local"
 	"srsx/lb/replicated"
-	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 	"srsx/proxy/admin/doctor"
 )
 
@@ -54,13 +54,13 @@ type Fleet interface {
 	Decisive() error
 	Ready() error // nil while this peer is a member
 	Barrier(ctx context.Context) error
-	Freshness() admin.Freshness
+	Freshness() client.Freshness
 	Findings() []doctor.Finding
 	WriteSnapshot(w io.Writer) error
 	RestoreSnapshot(ctx context.Context, r io.Reader) error
 
-	members() []admin.Member // may query the other peers
-	Leader() string          // empty if there is none
+	members() []client.Member // may query the other peers
+	Leader() string           // empty if there is none
 	LastChange() (leader, reason string)
 	ForceLeave(ctx context.Context, name string) error
 }
@@ -175,13 +175,13 @@ func (b *Backend) Close(ctx context.Context) {
 }
 
 // Members lists all peers for the system API. It may query the others.
-func (b *Backend) Members() []admin.Member {
+func (b *Backend) Members() []client.Member {
 	if b.Fleet != nil {
 		return b.Fleet.members()
 	}
 
 	v := b.config.Vitals()
-	return []admin.Member{{
+	return []client.Member{{
 		Name: b.config.Node, Addr: b.config.Address, State: "alive", Role: "leader", Version: b.config.Version,
 		Leader: true, Streams: v.Streams, Sessions: v.Sessions, Insecure: v.Insecure, Serves: v.Serves,
 	}}

@@ -13,7 +13,7 @@ import (
 	"srsx/cluster/transport/keyring"
 	"srsx/fsm"
 	"srsx/lb"
-	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 )
 
 // fakeFleet implements only View.
@@ -62,7 +62,7 @@ func TestTheKeyInUseIsListedFirst(t *testing.T) {
 
 	keys := countKeys(map[string][]keyring.Fingerprint{"a": {"new", "old", "spare"}, "b": {"new", "old"}, "c": {"old", "new"}})
 
-	want := []admin.KeyStatus{
+	want := []client.KeyStatus{
 		{Fingerprint: "new", Primary: 2, Peers: 3, Total: 3},
 		{Fingerprint: "old", Primary: 1, Peers: 3, Total: 3},
 		{Fingerprint: "spare", Peers: 1, Total: 3},

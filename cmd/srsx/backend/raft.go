@@ -14,6 +14,7 @@ import (
 	"srsx/lb/group"
 	"srsx/lb/replicated"
 	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 	"srsx/proxy/inet/hostnet"
 )
 
@@ -104,12 +105,12 @@ func fromGossip(list []gossip.Member) []group.Member {
 	return members
 }
 
-func (g *Raft) members() []admin.Member {
+func (g *Raft) members() []client.Member {
 	leader := g.Status().Leader
 	servers := g.Servers()
-	var members []admin.Member
+	var members []client.Member
 	for _, known := range g.Members(context.Background()) {
-		view := admin.Member{
+		view := client.Member{
 			Name: known.Name, Addr: known.ClusterAddr, State: known.State.String(), Version: known.Version, System: known.SystemAddr,
 			Gossip: known.Gossip.String(), Streams: known.Streams, Sessions: known.Sessions, Insecure: known.Insecure, Serves: known.Serves,
 		}
@@ -140,9 +141,9 @@ func (g *Raft) WriteSnapshot(w io.Writer) error {
 }
 
 // Freshness says how current this peer's copy of the state is.
-func (g *Raft) Freshness() admin.Freshness {
+func (g *Raft) Freshness() client.Freshness {
 	status := g.Status()
-	f := admin.Freshness{Applied: status.Applied, Stale: status.Leader == "" || status.Fenced || status.Halted != nil}
+	f := client.Freshness{Applied: status.Applied, Stale: status.Leader == "" || status.Fenced || status.Halted != nil}
 	if !status.LastContact.IsZero() {
 		f.LastContact = time.Since(status.LastContact)
 	}

@@ -19,7 +19,7 @@ import (
 	"srsx/lb"
 	"srsx/lb/group"
 	"srsx/lb/replicated"
-	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 	"srsx/proxy/admin/doctor"
 )
 
@@ -118,8 +118,8 @@ func (g *Redis) RunBalancer(ctx context.Context) { g.balancer.Run(ctx, g) }
 func (g *Redis) WriteSnapshot(w io.Writer) error { return g.SaveSnapshot(w) }
 
 // Freshness says how current this peer's copy of the state is.
-func (g *Redis) Freshness() admin.Freshness {
-	f := admin.Freshness{Stale: g.Decisive() != nil}
+func (g *Redis) Freshness() client.Freshness {
+	f := client.Freshness{Stale: g.Decisive() != nil}
 	g.View(func(state *fsm.State) { f.Applied = state.Index() })
 	if last := g.LastContact(); !last.IsZero() {
 		f.LastContact = time.Since(last)
@@ -128,10 +128,10 @@ func (g *Redis) Freshness() admin.Freshness {
 	return f
 }
 
-func (g *Redis) members() []admin.Member {
-	var members []admin.Member
+func (g *Redis) members() []client.Member {
+	var members []client.Member
 	for _, p := range g.Peers() {
-		m := admin.Member{
+		m := client.Member{
 			Name: p.Name, Addr: p.Addr, State: "alive", Role: "voter", Version: p.Version,
 			Streams: p.Streams, Sessions: p.Sessions, Insecure: p.Insecure, Serves: p.Serves, Leader: p.Leads,
 		}

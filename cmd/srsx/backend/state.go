@@ -13,7 +13,7 @@ import (
 	"srsx/lb/locate"
 	"srsx/lb/replicated"
 	"srsx/lb/shared"
-	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 	"srsx/proxy/channel/control"
 	"srsx/proxy/http/hls/continuity"
 	"srsx/proxy/session/show"
@@ -64,7 +64,7 @@ type SharedLog interface {
 }
 
 // Merge adds the origins, placements and items of other that the log's state lacks.
-func Merge(ctx context.Context, log SharedLog, other *fsm.State) (merged admin.Learnt, err error) {
+func Merge(ctx context.Context, log SharedLog, other *fsm.State) (merged client.Learnt, err error) {
 	var commands []fsm.Command
 	log.View(func(s *fsm.State) { commands, merged.Conflicts = s.ImportCommands(other) })
 

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"srsx/lb"
-	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 	"srsx/proxy/channel/control"
 )
 
@@ -18,7 +18,7 @@ import (
 // that comes from, and have the limits of shared ones.
 
 // ReadAddedChannel validates a channel by itself. It opens no file, and its errors quote no address.
-func ReadAddedChannel(name string, r admin.ChannelRequest) (control.Definition, error) {
+func ReadAddedChannel(name string, r client.ChannelRequest) (control.Definition, error) {
 	namesFile := func(text string) bool { return strings.HasPrefix(text, "@") }
 	if slices.ContainsFunc(slices.Concat(r.Inputs, r.Outputs), namesFile) {
 		return control.Definition{}, errors.New("the API reads no @FILE; send the address itself")

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"srsx/cmd/srsx/config"
-	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 )
 
 const showChannel = `
@@ -177,7 +177,7 @@ func TestSharedChannelsPlayOnlyFilesWithinTheirFolders(t *testing.T) {
 }
 
 func TestAddedChannelMayAddSilence(t *testing.T) {
-	d, err := config.ReadAddedChannel("cams/door", admin.ChannelRequest{Inputs: []string{"in/a"}, AddSilence: true})
+	d, err := config.ReadAddedChannel("cams/door", client.ChannelRequest{Inputs: []string{"in/a"}, AddSilence: true})
 	if err != nil || !d.AddSilence {
 		t.Errorf("got %+v, %v; want a channel with silence", d, err)
 	}

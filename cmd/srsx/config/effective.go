@@ -9,14 +9,14 @@ import (
 	"slices"
 	"strings"
 
-	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 )
 
 // EffectiveSections returns all sections with their sources, and without secrets.
-func (c *Config) EffectiveSections() (sections []admin.ConfigSection) {
+func (c *Config) EffectiveSections() (sections []client.ConfigSection) {
 	byKey := c.byKey()
 	for _, name := range slices.Sorted(maps.Keys(byKey)) {
-		s := admin.ConfigSection{Name: name, Source: cmp.Or(c.places[name], "default"), Text: printer{hideSecret}.section(name, byKey[name])}
+		s := client.ConfigSection{Name: name, Source: cmp.Or(c.places[name], "default"), Text: printer{hideSecret}.section(name, byKey[name])}
 		if c.IsShared(name) {
 			s.Source = "shared"
 			s.Replaces = c.places[name]
@@ -28,11 +28,11 @@ func (c *Config) EffectiveSections() (sections []admin.ConfigSection) {
 
 // EffectiveSettings returns all settings with their sources, and without secrets. Those that a reload
 // cannot change come from started, the configuration at the start of the process.
-func (c *Config) EffectiveSettings(started *Config) (settings []admin.ConfigSetting) {
+func (c *Config) EffectiveSettings(started *Config) (settings []client.ConfigSetting) {
 	for _, s := range Settings[Config]() {
 		from := c.inForce(s, started)
 		v := from.values[s.name()]
-		setting := admin.ConfigSetting{
+		setting := client.ConfigSetting{
 			Name: s.name(), Value: from.shownValue(s), Source: cmp.Or(v.place, v.name, "default"), Restart: v.text != c.values[s.name()].text,
 		}
 		if s.Flag != "check" {

@@ -12,7 +12,7 @@ import (
 	"srsx/cmd/srsx/command"
 	"srsx/cmd/srsx/devorigin"
 	"srsx/lb/jobs"
-	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 )
 
 const (
@@ -30,7 +30,7 @@ type demo struct {
 
 	layout *layout
 	group  *group
-	api    *admin.Client // of the first peer
+	api    *client.Client // of the first peer
 
 	leader    string // the last that updateLeader has seen
 	hasBanner bool
@@ -55,7 +55,7 @@ func (d *demo) run(ctx context.Context) (err error) {
 	}
 
 	d.say("Starting 3 peers and 3 origins. Their logs are in %s.", d.group.dir)
-	d.api = admin.NewClient(d.layout.system[0], "", nil)
+	d.api = client.New(d.layout.system[0], "", nil)
 	tasks, ctx := errgroup.WithContext(ctx)
 
 	for _, s := range d.layout.servers {
@@ -130,7 +130,7 @@ func (d *demo) keepPublishing(ctx context.Context, stream string, peer int) erro
 
 // awaitStreams waits until a peer knows that all origins are up, and that they have at least so many streams.
 func (d *demo) awaitStreams(ctx context.Context, peer, streams int) {
-	api := admin.NewClient(d.layout.system[peer], "", nil)
+	api := client.New(d.layout.system[peer], "", nil)
 
 	for jobs.Sleep(ctx, retryPause/5) {
 		origins, _ := listOrigins(ctx, api) // none while the peer starts

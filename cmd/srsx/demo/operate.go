@@ -10,7 +10,7 @@ import (
 
 	"srsx/lb"
 	"srsx/lb/jobs"
-	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 )
 
 // The printed commands read their targets from these files, so they can be repeated.
@@ -52,7 +52,7 @@ func (d *demo) operate(ctx context.Context) error {
 
 // allVote reports whether the cluster would outlive its leader.
 func (d *demo) allVote(ctx context.Context) bool {
-	var list struct{ Members []admin.Member }
+	var list struct{ Members []client.Member }
 	err := d.api.Get(ctx, "/api/v1/members", &list)
 
 	voters := 0
@@ -158,7 +158,7 @@ type originState struct {
 	Streams   int
 }
 
-func listOrigins(ctx context.Context, api *admin.Client) ([]originState, error) {
+func listOrigins(ctx context.Context, api *client.Client) ([]originState, error) {
 	var list struct{ Origins []originState }
 	err := api.Get(ctx, "/api/v1/origins", &list)
 

@@ -8,7 +8,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"srsx/proxy"
-	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 )
 
 func (b builder) accessCommand() *cli.Command {
@@ -34,11 +34,11 @@ func listAccess(ctx context.Context, c call) error {
 
 	c.note("this peer has no access rules; srsx key list shows the stream keys")
 
-	return c.printTextOrData("", admin.ConfigSection{Name: "access"})
+	return c.printTextOrData("", client.ConfigSection{Name: "access"})
 }
 
 func explainAccess(ctx context.Context, c call) error {
-	d, err := c.api.ExplainAccess(ctx, admin.AccessQuestion{URL: c.Args().First(), From: c.String("from"), Publish: c.Bool("publish")})
+	d, err := c.api.ExplainAccess(ctx, client.AccessQuestion{URL: c.Args().First(), From: c.String("from"), Publish: c.Bool("publish")})
 	if err != nil {
 		return err
 	}

@@ -12,7 +12,7 @@ import (
 
 	"srsx/cmd/srsx/command"
 	"srsx/lb"
-	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 )
 
 const channelsPath = "/api/v1/channels"
@@ -123,14 +123,14 @@ func (c call) printChannelParts(header string, rows []row, details ...column) {
 func switchChannel(ctx context.Context, c call, path string) error {
 	input := c.Args().Get(1)
 	if c.wantsJSON() {
-		return c.send(ctx, http.MethodPut, path+"/input", admin.SwitchRequest{Input: input})
+		return c.send(ctx, http.MethodPut, path+"/input", client.SwitchRequest{Input: input})
 	}
 	channel, warnings, err := c.api.SwitchChannel(ctx, c.Args().First(), input)
 	if err != nil {
 		return err
 	}
 	c.warnOf(warnings)
-	if channel.State == admin.ChannelUnknown || channel.State == admin.ChannelUnassigned {
+	if channel.State == client.ChannelUnknown || channel.State == client.ChannelUnassigned {
 		c.note("srsx: warning: the switch is stored, but not in force yet: %s", cmp.Or(channel.Reason, channel.State))
 		return nil
 	}

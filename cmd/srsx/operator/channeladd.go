@@ -13,7 +13,7 @@ import (
 
 	"srsx/cluster/textfile"
 	"srsx/cmd/srsx/command"
-	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 )
 
 func (b builder) addChannelCommand() *cli.Command {
@@ -23,7 +23,7 @@ func (b builder) addChannelCommand() *cli.Command {
 }
 
 func addChannel(ctx context.Context, c call, _ string) error {
-	request := admin.ChannelRequest{OnDemand: c.Bool("on-demand"), Try: !c.Bool("no-try")}
+	request := client.ChannelRequest{OnDemand: c.Bool("on-demand"), Try: !c.Bool("no-try")}
 	for _, argument := range c.Args().Tail() {
 		address, err := c.readAddress(ctx, argument)
 		if err != nil {
@@ -49,7 +49,7 @@ func addChannel(ctx context.Context, c call, _ string) error {
 	}
 }
 
-func isConnecting(in admin.ChannelInput) bool { return in.State == "connecting" }
+func isConnecting(in client.ChannelInput) bool { return in.State == "connecting" }
 
 // readAddress returns an argument, the line in the file of @FILE, or that of standard input for -.
 func (c call) readAddress(ctx context.Context, argument string) (string, error) {
@@ -100,11 +100,11 @@ func (c call) readStdin(ctx context.Context) ([]byte, error) {
 	}
 }
 
-func answers(in admin.ChannelInput) bool {
+func answers(in client.ChannelInput) bool {
 	return in.State == "on-air" || in.State == "ready" || in.State == "impaired"
 }
 
-func (c call) printAdded(added admin.AddedChannel) error {
+func (c call) printAdded(added client.AddedChannel) error {
 	if c.wantsJSON() {
 		return c.printData(added)
 	}
@@ -120,7 +120,7 @@ func (c call) printAdded(added admin.AddedChannel) error {
 	return c.printLines(lines)
 }
 
-func describeTry(channel admin.Channel) (lines []string) {
+func describeTry(channel client.Channel) (lines []string) {
 	for _, in := range channel.Inputs {
 		switch {
 		case answers(in):
@@ -139,7 +139,7 @@ func describeTry(channel admin.Channel) (lines []string) {
 		}
 	}
 
-	if channel.State != admin.ChannelOnAir && slices.ContainsFunc(channel.Inputs, answers) {
+	if channel.State != client.ChannelOnAir && slices.ContainsFunc(channel.Inputs, answers) {
 		lines = append(lines, "The channel is not on air yet: "+channel.Reason+".")
 	}
 

@@ -15,7 +15,7 @@ import (
 	"srsx/cmd/srsx/command"
 	"srsx/cmd/srsx/config"
 	"srsx/lb"
-	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 )
 
 const (
@@ -172,7 +172,7 @@ func (c call) valuesOf(ctx context.Context, path, key string, fields ...string) 
 
 // channelInputs returns the inputs of the channel that the command line names.
 func (c call) channelInputs(ctx context.Context) []string {
-	words := []string{admin.AutoInput}
+	words := []string{client.AutoInput}
 	for _, channel := range c.fetchQuietly(ctx, channelsPath, "channels").rows {
 		if slices.Contains(c.Args().Slice(), channel.text("display")) {
 			for _, input := range rowsOf(channel["inputs"]) {

@@ -15,7 +15,7 @@ import (
 
 	"srsx/cmd/srsx/command"
 	"srsx/cmd/srsx/config"
-	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 	"srsx/proxy/session/access"
 )
 
@@ -45,7 +45,7 @@ func diffConfig(ctx context.Context, c call) error {
 	if err != nil {
 		return err
 	}
-	change, err := c.api.DiffConfig(ctx, admin.ConfigRequest{Text: file.Text()})
+	change, err := c.api.DiffConfig(ctx, client.ConfigRequest{Text: file.Text()})
 	if err != nil {
 		return file.Locate(err)
 	}
@@ -61,7 +61,7 @@ func applyConfig(ctx context.Context, c call) error {
 	if err != nil {
 		return err
 	}
-	return file.Locate(c.changeConfig(ctx, admin.ConfigRequest{Text: file.Text()}, file))
+	return file.Locate(c.changeConfig(ctx, client.ConfigRequest{Text: file.Text()}, file))
 }
 
 func rollBackConfig(ctx context.Context, c call) error {
@@ -70,7 +70,7 @@ func rollBackConfig(ctx context.Context, c call) error {
 		if err != nil {
 			return err
 		}
-		return c.changeConfig(ctx, admin.ConfigRequest{To: &to}, nil)
+		return c.changeConfig(ctx, client.ConfigRequest{To: &to}, nil)
 	}
 	history, err := c.api.ConfigHistory(ctx)
 	switch {
@@ -81,7 +81,7 @@ func rollBackConfig(ctx context.Context, c call) error {
 	case len(history) == 1: // a slip must not remove all rules
 		return fmt.Errorf("version %d is the only one; srsx config rollback 0 returns to the peers' own files", history[0].Version)
 	}
-	return c.changeConfig(ctx, admin.ConfigRequest{To: &history[1].Version, Base: &history[0].Version}, nil)
+	return c.changeConfig(ctx, client.ConfigRequest{To: &history[1].Version, Base: &history[0].Version}, nil)
 }
 
 func versionArgument(c call) (int, error) {
@@ -94,7 +94,7 @@ func versionArgument(c call) (int, error) {
 
 // changeConfig shows the difference, asks, and then commits on the version that it has shown. file
 // is nil for a rollback.
-func (c call) changeConfig(ctx context.Context, request admin.ConfigRequest, file *config.Shared) error {
+func (c call) changeConfig(ctx context.Context, request client.ConfigRequest, file *config.Shared) error {
 	if c.IsSet("base") {
 		request.Base = new(c.Int("base"))
 	}
@@ -140,7 +140,7 @@ func (c call) changeConfig(ctx context.Context, request admin.ConfigRequest, fil
 }
 
 // showChange prints the difference, unless the output is JSON, and the warnings.
-func (c call) showChange(change admin.ConfigChange, file *config.Shared) {
+func (c call) showChange(change client.ConfigChange, file *config.Shared) {
 	if !c.wantsJSON() {
 		_, _ = io.WriteString(c.process.Stdout, printableLines(change.Diff))
 	}
@@ -180,7 +180,7 @@ func showConfig(ctx context.Context, c call) error {
 	return c.printTextOrData(printableLines("# "+describeVersion(version)+"\n"+version.Text), version)
 }
 
-func describeVersion(v admin.ConfigVersion) string {
+func describeVersion(v client.ConfigVersion) string {
 	if v.Version == 0 {
 		return "The cluster has no shared configuration."
 	}
@@ -192,7 +192,7 @@ func describeVersion(v admin.ConfigVersion) string {
 }
 
 // formatEffective puts the sections last, where they stay on the screen.
-func formatEffective(e admin.EffectiveConfig) string {
+func formatEffective(e client.EffectiveConfig) string {
 	var text strings.Builder
 	withSource := func(line, source string) { fmt.Fprintf(&text, "%-44s # %s\n", line, source) }
 	fmt.Fprintf(&text, "# Settings in force at %s, each with its source.\n", e.Node)

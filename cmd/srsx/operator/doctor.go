@@ -15,7 +15,7 @@ import (
 
 	"srsx/cmd/srsx/command"
 	"srsx/cmd/srsx/config"
-	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 	"srsx/proxy/admin/doctor"
 )
 
@@ -45,7 +45,7 @@ func runDoctor(ctx context.Context, c call) error {
 		}
 		return printFindings(c, response.Findings)
 	}
-	if _, answered := errors.AsType[*admin.CallError](err); answered {
+	if _, answered := errors.AsType[*client.CallError](err); answered {
 		return err
 	}
 	peer, configErr := config.Source{Env: c.process.Env, File: c.String("config")}.Load()

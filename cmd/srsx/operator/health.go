@@ -14,6 +14,7 @@ import (
 
 	"srsx/cmd/srsx/command"
 	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 	"srsx/proxy/media/describe"
 	"srsx/proxy/session/quality"
 )
@@ -27,7 +28,7 @@ func (b builder) healthCommand() *cli.Command {
 // getHealth decodes the data of a response about health, and prints it with -format json.
 func (c call) getHealth(ctx context.Context, path string, into any) error {
 	body, err := c.ask(ctx, http.MethodGet, path, nil, into)
-	if refused, ok := errors.AsType[*admin.CallError](err); ok && refused.Text == "no such path" {
+	if refused, ok := errors.AsType[*client.CallError](err); ok && refused.Text == "no such path" {
 		return errors.New("this peer runs an older release, which does not measure the health of streams")
 	}
 	if err != nil {
@@ -41,7 +42,7 @@ func (c call) getHealth(ctx context.Context, path string, into any) error {
 
 func listHealth(ctx context.Context, c call) error {
 	var list quality.List
-	err := c.getHealth(ctx, c.withQuery(admin.HealthPath, "trouble", "prefix", "start", "count"), &list)
+	err := c.getHealth(ctx, c.withQuery(client.HealthPath, "trouble", "prefix", "start", "count"), &list)
 	if err != nil {
 		return err
 	}

@@ -12,7 +12,7 @@ import (
 	"srsx/cmd/srsx/command"
 	"srsx/lb"
 	"srsx/proxy"
-	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 	"srsx/proxy/media/describe"
 	"srsx/proxy/session/quality"
 )
@@ -27,7 +27,7 @@ func inspect(ctx context.Context, c call) error {
 		return command.UsageErrorf("%v", err)
 	}
 	var r quality.Report
-	err = c.getHealth(ctx, admin.StreamHealthPath(stream), &r)
+	err = c.getHealth(ctx, client.StreamHealthPath(stream), &r)
 	if err != nil {
 		return err
 	}

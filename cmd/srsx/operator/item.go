@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"slices"
 
-	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 )
 
 // listItem is a kind of object that the API only has a list of.
@@ -36,7 +36,7 @@ func (item listItem) print(ctx context.Context, c call, name string) error {
 	})
 	if i < 0 {
 		c.noteMissing(all, item.key)
-		return &admin.CallError{Status: http.StatusNotFound, Text: fmt.Sprintf("%s %q: not found", item.noun, name)}
+		return &client.CallError{Status: http.StatusNotFound, Text: fmt.Sprintf("%s %q: not found", item.noun, name)}
 	}
 
 	body, err := json.Marshal(row{"code": 0, "data": all.rows[i]})

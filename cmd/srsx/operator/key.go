@@ -17,6 +17,7 @@ import (
 	"srsx/cmd/srsx/config"
 	"srsx/proxy"
 	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 	"srsx/proxy/session/streamkey"
 )
 
@@ -43,7 +44,7 @@ func (b builder) keyCommand() *cli.Command {
 }
 
 func createKey(ctx context.Context, c call) error {
-	request := admin.KeyRequest{Stream: c.Args().First(), Play: c.Bool("play"), Note: c.String("note"), Host: c.String("host")}
+	request := client.KeyRequest{Stream: c.Args().First(), Play: c.Bool("play"), Note: c.String("note"), Host: c.String("host")}
 	if c.IsSet("for") {
 		valid, err := config.ParseDuration(c.String("for"))
 		if err != nil || valid < time.Second {
@@ -56,7 +57,7 @@ func createKey(ctx context.Context, c call) error {
 }
 
 // describeKey returns the lines that a user needs to put a new key to use.
-func describeKey(key admin.CreatedKey) []string {
+func describeKey(key client.CreatedKey) []string {
 	row := func(label, value string) string { return fmt.Sprintf("  %-12s%s", label, value) }
 	expires := "never"
 	if !key.Expires.IsZero() {
@@ -83,7 +84,7 @@ func describeKey(key admin.CreatedKey) []string {
 }
 
 // describeAddresses returns a line for each address. SRT has a second one to play, because VLC ends a URL at #.
-func describeAddresses(addresses []admin.Address) (lines []string) {
+func describeAddresses(addresses []client.Address) (lines []string) {
 	const layout = "  %-12s%s"
 
 	for _, a := range addresses {
@@ -106,7 +107,7 @@ func listKeys(ctx context.Context, c call) error {
 		return err
 	}
 	if c.IsSet("note") && slices.ContainsFunc(l.rows, func(r row) bool { return r["note"] != c.String("note") }) {
-		return admin.ErrNoteIgnored
+		return client.ErrNoteIgnored
 	}
 	c.noteWarnings(l.body)
 

@@ -19,7 +19,7 @@ import (
 	"srsx/cmd/srsx/config"
 	"srsx/fsm"
 	"srsx/lb/jobs"
-	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 )
 
 func (b builder) migrateCommand() *cli.Command {
@@ -164,7 +164,7 @@ func (m *migration) sync(ctx context.Context) error {
 // side is one of the two backends.
 type side interface {
 	state(ctx context.Context) (*fsm.State, error)
-	merge(ctx context.Context, other *fsm.State) (admin.Learnt, error)
+	merge(ctx context.Context, other *fsm.State) (client.Learnt, error)
 }
 
 // raftSide reaches a Raft cluster through the system API of one of its peers.
@@ -178,7 +178,7 @@ func (s raftSide) state(ctx context.Context) (*fsm.State, error) {
 	return fsm.Restore(&snapshot)
 }
 
-func (s raftSide) merge(ctx context.Context, other *fsm.State) (merged admin.Learnt, err error) {
+func (s raftSide) merge(ctx context.Context, other *fsm.State) (merged client.Learnt, err error) {
 	var snapshot bytes.Buffer
 	_, err = other.Snapshot().WriteTo(&snapshot)
 	if err != nil {
@@ -208,14 +208,14 @@ func (s redisSide) state(ctx context.Context) (*fsm.State, error) {
 	return state, backend.AddRedisPeers(ctx, s.log, state)
 }
 
-func (s redisSide) merge(ctx context.Context, other *fsm.State) (admin.Learnt, error) {
+func (s redisSide) merge(ctx context.Context, other *fsm.State) (client.Learnt, error) {
 	if other.Tables().Len() > 0 {
 		older, err := s.log.PeersBefore(ctx, fsm.TablesVersion)
 		if err != nil {
-			return admin.Learnt{}, err
+			return client.Learnt{}, err
 		}
 		if len(older) > 0 {
-			return admin.Learnt{}, fmt.Errorf("upgrade %s first: that release has no shared configuration or stream keys", strings.Join(older, ", "))
+			return client.Learnt{}, fmt.Errorf("upgrade %s first: that release has no shared configuration or stream keys", strings.Join(older, ", "))
 		}
 	}
 	return backend.Merge(ctx, s.log, other)

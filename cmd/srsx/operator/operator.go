@@ -17,7 +17,7 @@ import (
 	"srsx/cluster/transport/pki"
 	"srsx/cmd/srsx/command"
 	"srsx/cmd/srsx/config"
-	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 )
 
 // Commands returns all operator commands by task, the everyday ones first.
@@ -58,7 +58,7 @@ type call struct {
 	*cli.Context
 
 	process command.Process
-	api     *admin.Client
+	api     *client.Client
 }
 
 type action func(ctx context.Context, c call) error
@@ -129,7 +129,7 @@ func (b builder) run(c *cli.Context, do action) error {
 	return withRemedy(c, err)
 }
 
-func newClient(source config.Source) (*admin.Client, error) {
+func newClient(source config.Source) (*client.Client, error) {
 	c, err := source.LoadClient()
 	if err != nil {
 		return nil, err
@@ -145,7 +145,7 @@ func newClient(source config.Source) (*admin.Client, error) {
 			tlsConfig.RootCAs.AddCert(cert)
 		}
 	}
-	return admin.NewClient(c.Addr, c.Token, tlsConfig), nil
+	return client.New(c.Addr, c.Token, tlsConfig), nil
 }
 
 func yesFlag() cli.Flag { return &cli.BoolFlag{Name: "yes", Usage: "skip the confirmation"} }

@@ -14,6 +14,7 @@ import (
 	"srsx/cmd/srsx/command"
 	"srsx/lb"
 	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 )
 
 func (b builder) originCommand() *cli.Command {
@@ -31,7 +32,7 @@ func (b builder) originCommand() *cli.Command {
 	}}
 }
 
-func (c call) originPath() string { return admin.OriginPath(c.Args().First()) }
+func (c call) originPath() string { return client.OriginPath(c.Args().First()) }
 
 const originsPath = "/api/v1/origins"
 
@@ -87,7 +88,7 @@ func listOrigins(ctx context.Context, c call) error {
 	}
 
 	var answer struct {
-		Refused   []admin.RefusedRegistration
+		Refused   []client.RefusedRegistration
 		Heartbeat string
 	}
 	_ = c.api.Get(ctx, "/api/v1/registrations/refused", &answer) // an older peer has no such path

@@ -14,7 +14,7 @@ import (
 
 	"srsx/cmd/srsx/command"
 	"srsx/lb/jobs"
-	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 )
 
 func (b builder) rebalanceCommand() *cli.Command {
@@ -34,9 +34,9 @@ func maxMovesFlag() cli.Flag {
 // maxMoves refuses 0, which the API takes as no limit.
 func (c call) maxMoves() (int, error) {
 	n := c.Uint("max-moves")
-	inRange := n >= 1 && n <= admin.MaxMoves
+	inRange := n >= 1 && n <= client.MaxMoves
 	if c.IsSet("max-moves") && !inRange {
-		return 0, command.UsageErrorf("-max-moves %d is not a number from 1 to %d", n, admin.MaxMoves)
+		return 0, command.UsageErrorf("-max-moves %d is not a number from 1 to %d", n, client.MaxMoves)
 	}
 	return int(n), nil
 }
@@ -90,7 +90,7 @@ func cancelRebalance(ctx context.Context, c call) error {
 }
 
 // awaitRebalance returns when a rebalance has no pending moves. The leader continues if this command exits.
-func (c call) awaitRebalance(ctx context.Context, id uint64) (admin.Rebalance, error) {
+func (c call) awaitRebalance(ctx context.Context, id uint64) (client.Rebalance, error) {
 	const noteInterval = 5 * time.Second
 	started := time.Now()
 	noted := started
@@ -126,7 +126,7 @@ func (c call) printData(data any) error {
 	return c.printJSON(append(text, '\n'))
 }
 
-func (c call) printPlan(plan admin.RebalancePlan) error {
+func (c call) printPlan(plan client.RebalancePlan) error {
 	if c.wantsJSON() {
 		return c.printData(plan)
 	}
@@ -157,9 +157,9 @@ func (c call) printPlan(plan admin.RebalancePlan) error {
 	return err
 }
 
-func planHeadline(plan admin.RebalancePlan) string {
+func planHeadline(plan client.RebalancePlan) string {
 	headline := plural(len(plan.Moves), "move")
-	lowest, highest := spread(plan, func(o admin.PlannedLoad) float64 { return o.Load })
+	lowest, highest := spread(plan, func(o client.PlannedLoad) float64 { return o.Load })
 	if highest == 0 {
 		return headline
 	}
@@ -171,11 +171,11 @@ func planHeadline(plan admin.RebalancePlan) string {
 	return headline
 }
 
-func loadAfter(o admin.PlannedLoad) float64 { return o.LoadAfter }
+func loadAfter(o client.PlannedLoad) float64 { return o.LoadAfter }
 
 // spread returns the load per weight of the emptiest and the busiest origin, in percent of the mean. Both are 0
 // without any load.
-func spread(plan admin.RebalancePlan, loadOf func(admin.PlannedLoad) float64) (lowest, highest float64) {
+func spread(plan client.RebalancePlan, loadOf func(client.PlannedLoad) float64) (lowest, highest float64) {
 	var levels []float64
 	var load, weight float64
 	for _, o := range plan.Origins {
@@ -192,7 +192,7 @@ func spread(plan admin.RebalancePlan, loadOf func(admin.PlannedLoad) float64) (l
 	return slices.Min(levels) * percent, slices.Max(levels) * percent
 }
 
-func (c call) printProgress(progress admin.Rebalance) error {
+func (c call) printProgress(progress client.Rebalance) error {
 	if c.wantsJSON() {
 		return c.printData(progress)
 	}

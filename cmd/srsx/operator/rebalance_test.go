@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 	"srsx/test/kit/agenttest"
 	"srsx/test/kit/mediatest"
 	"srsx/test/kit/origintest"
@@ -46,7 +46,7 @@ func TestRebalanceFillsANewOriginAndKeepsThePlayers(t *testing.T) {
 	}
 	p.StartOrigin(t, origintest.Config{Server: "new"})
 	waittest.Eventually(t, "the plan has all players", func() bool {
-		var answer struct{ Data admin.RebalancePlan }
+		var answer struct{ Data client.RebalancePlan }
 		err := json.Unmarshal([]byte(p.MustRun(t, "plan", "rebalance", "-format", "json")), &answer)
 		return err == nil && answer.Data.Origins[1].Load == 8
 	})

@@ -8,7 +8,7 @@ import (
 
 	"srsx/cmd/srsx/command"
 	"srsx/cmd/srsx/reconfig"
-	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 )
 
 func (b builder) reloadCommand() *cli.Command {
@@ -18,7 +18,7 @@ func (b builder) reloadCommand() *cli.Command {
 }
 
 func reload(ctx context.Context, c call) (err error) {
-	var result admin.Reloaded
+	var result client.Reloaded
 	switch {
 	case !c.IsSet("pid") && !c.IsSet("data-dir"):
 		result, err = c.api.Reload(ctx)

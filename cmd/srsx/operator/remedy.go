@@ -10,7 +10,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 )
 
 const checkAddr = "check that -addr is the system API of a running peer (port 12025 by default)"
@@ -18,9 +18,9 @@ const checkAddr = "check that -addr is the system API of a running peer (port 12
 // withRemedy adds the next step to the errors that any command can meet. err may be nil.
 func withRemedy(c *cli.Context, err error) error {
 	remedy := ""
-	if refused, ok := errors.AsType[*admin.CallError](err); ok {
+	if refused, ok := errors.AsType[*client.CallError](err); ok {
 		remedy = remedyForRefusal(c, refused)
-	} else if errors.Is(err, admin.ErrNoPeer) {
+	} else if errors.Is(err, client.ErrNoPeer) {
 		remedy = remedyForNoPeer(err)
 	}
 
@@ -33,12 +33,12 @@ func withRemedy(c *cli.Context, err error) error {
 
 // hasStatus reports whether the peer has refused a request with an HTTP status.
 func hasStatus(err error, status int) bool {
-	refused, ok := errors.AsType[*admin.CallError](err)
+	refused, ok := errors.AsType[*client.CallError](err)
 
 	return ok && refused.Status == status
 }
 
-func remedyForRefusal(c *cli.Context, refused *admin.CallError) string {
+func remedyForRefusal(c *cli.Context, refused *client.CallError) string {
 	if refused.Status == http.StatusUnauthorized {
 		return "give the value of the peer's -token with -token or SRSX_TOKEN; if it has none, run this on its host"
 	}

@@ -12,7 +12,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
-	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 	"srsx/proxy/admin/doctor"
 	"srsx/proxy/session/outcome"
 	"srsx/proxy/session/quality"
@@ -70,14 +70,14 @@ type viewerStatus struct {
 // statusSources are the responses that other commands show in full. Since status has no route of its
 // own, it also works at a peer of an older release.
 type statusSources struct {
-	members  response[struct{ Members []admin.Member }]
+	members  response[struct{ Members []client.Member }]
 	leader   response[leaderStatus]
 	doctor   response[struct{ Findings []doctor.Finding }]
 	origins  response[struct{ Origins []row }]
 	edges    response[struct{ Edges []row }]
 	health   response[quality.List]
 	capacity response[lb.Capacity]
-	channels response[struct{ Channels []admin.Channel }]
+	channels response[struct{ Channels []client.Channel }]
 }
 
 type leaderStatus struct {
@@ -90,7 +90,7 @@ type response[T any] struct {
 	err  error
 }
 
-func (r *response[T]) get(ctx context.Context, api *admin.Client, path string) {
+func (r *response[T]) get(ctx context.Context, api *client.Client, path string) {
 	r.err = api.Get(ctx, path, &r.data)
 	if hasStatus(r.err, http.StatusNotFound) {
 		r.err = errOlderRelease
@@ -113,7 +113,7 @@ func showStatus(ctx context.Context, c call) error {
 	return err
 }
 
-func fetchStatus(ctx context.Context, api *admin.Client) (*statusSources, error) {
+func fetchStatus(ctx context.Context, api *client.Client) (*statusSources, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, statusTimeout, fmt.Errorf("no answer within %s", statusTimeout))
 	defer cancel()
 
@@ -132,7 +132,7 @@ func fetchStatus(ctx context.Context, api *admin.Client) (*statusSources, error)
 	requests.Go(func() { s.doctor.get(ctx, api, doctorPath) })
 	requests.Go(func() { s.origins.get(ctx, api, originsPath) })
 	requests.Go(func() { s.edges.get(ctx, api, edgeLoadsPath) })
-	requests.Go(func() { s.health.get(ctx, api, admin.HealthPath) })
+	requests.Go(func() { s.health.get(ctx, api, client.HealthPath) })
 	requests.Go(func() { s.capacity.get(ctx, api, capacityPath) })
 	requests.Go(func() { s.channels.get(ctx, api, channelsPath) })
 	requests.Wait()

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 	"srsx/proxy/admin/doctor"
 )
 
@@ -129,9 +130,9 @@ func (src *statusSources) streamProblems(s *status) []doctor.Finding {
 
 // channelProblems makes one problem of all channels that have lost their first input. Doctor reports those off air.
 func (src *statusSources) channelProblems() []doctor.Finding {
-	var failed []admin.Channel
+	var failed []client.Channel
 	for _, c := range src.channels.data.Channels {
-		if c.State == admin.ChannelOnAir && c.Input != c.Pinned && len(c.Inputs) > 0 && c.Inputs[0].Name != c.Input {
+		if c.State == client.ChannelOnAir && c.Input != c.Pinned && len(c.Inputs) > 0 && c.Inputs[0].Name != c.Input {
 			failed = append(failed, c)
 		}
 	}

@@ -13,7 +13,7 @@ import (
 
 	"srsx/cmd/srsx/command"
 	"srsx/lb"
-	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 )
 
 func (b builder) placementCommand() *cli.Command {
@@ -56,7 +56,7 @@ func placementPath(c call) (string, error) {
 		return "", command.UsageErrorf("%v", err)
 	}
 
-	return admin.PlacementPath(stream), nil
+	return client.PlacementPath(stream), nil
 }
 
 const (

@@ -12,7 +12,7 @@ import (
 
 	"srsx/cmd/srsx/config"
 	"srsx/lb"
-	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 	"srsx/proxy/session/streamkey"
 )
 
@@ -22,18 +22,18 @@ type plan struct {
 	current version
 	next    *config.Shared
 	note    string
-	change  admin.ConfigChange
+	change  client.ConfigChange
 }
 
 // Diff validates a request at all peers that answer, and returns its effect.
-func (m *Manager) Diff(ctx context.Context, r admin.ConfigRequest) (admin.ConfigChange, error) {
+func (m *Manager) Diff(ctx context.Context, r client.ConfigRequest) (client.ConfigChange, error) {
 	p, err := m.plan(ctx, r)
 	return p.change, err
 }
 
 // Apply is Diff, and then commits the new version and waits for the peers to confirm it. It returns
 // lb.ErrConflict if r is not based on the current version, or if a member is too old to enforce it.
-func (m *Manager) Apply(ctx context.Context, r admin.ConfigRequest, by string) (admin.ConfigChange, error) {
+func (m *Manager) Apply(ctx context.Context, r client.ConfigRequest, by string) (client.ConfigChange, error) {
 	p, err := m.plan(ctx, r)
 	if err != nil {
 		return p.change, err
@@ -41,7 +41,7 @@ func (m *Manager) Apply(ctx context.Context, r admin.ConfigRequest, by string) (
 	return m.commit(ctx, p, by)
 }
 
-func (m *Manager) plan(ctx context.Context, r admin.ConfigRequest) (plan, error) {
+func (m *Manager) plan(ctx context.Context, r client.ConfigRequest) (plan, error) {
 	p, err := m.startPlan(ctx)
 	if err != nil {
 		return p, err
@@ -72,7 +72,7 @@ func (m *Manager) startPlan(ctx context.Context) (p plan, err error) {
 
 	p.tables = m.config.Store.Tables()
 	p.current, _ = currentVersion(p.tables) // a version that cannot be read can still be replaced
-	p.change = admin.ConfigChange{Base: p.current.Number, Version: p.current.Number}
+	p.change = client.ConfigChange{Base: p.current.Number, Version: p.current.Number}
 	return p, nil
 }
 
@@ -118,7 +118,7 @@ func (p *plan) setNext(next *config.Shared, label string) {
 	p.change.Diff = before.Diff(next, p.current.label(), label)
 }
 
-func (m *Manager) commit(ctx context.Context, p plan, by string) (admin.ConfigChange, error) {
+func (m *Manager) commit(ctx context.Context, p plan, by string) (client.ConfigChange, error) {
 	change := p.change
 	if text := p.next.Text(); text != p.current.text {
 		change.Version++
@@ -318,7 +318,7 @@ func fileWarnings(next *config.Config) []string {
 
 // Restore makes the shared configuration of a restored backup the current one, as a new version. A
 // backup without one changes nothing, so that it never removes all rules.
-func (m *Manager) Restore(ctx context.Context, backup lb.Tables) (change admin.ConfigChange, err error) {
+func (m *Manager) Restore(ctx context.Context, backup lb.Tables) (change client.ConfigChange, err error) {
 	saved, err := currentVersion(backup)
 	if err != nil || saved.text == "" {
 		return change, err

@@ -11,11 +11,11 @@ import (
 	"srsx/cmd/srsx/config"
 	"srsx/fsm"
 	"srsx/lb"
-	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 	"srsx/proxy/channel/control"
 )
 
-// channelTable has an [admin.ChannelRequest] in JSON for each added channel, by stream. Each has a row of its
+// channelTable has an [client.ChannelRequest] in JSON for each added channel, by stream. Each has a row of its
 // own, so that it conflicts with no other channel and with no version of the configuration.
 const channelTable = "channels"
 
@@ -59,7 +59,7 @@ func (m *Manager) followChannels(ctx context.Context) {
 
 // readChannel returns the zero value for a row that only a later release can read. Other peers then run it.
 func (m *Manager) readChannel(ctx context.Context, row lb.Item) control.Definition {
-	var request admin.ChannelRequest
+	var request client.ChannelRequest
 	_ = json.Unmarshal([]byte(row.Value), &request) // it then has no inputs
 
 	d, err := config.ReadAddedChannel(row.Key, request)
@@ -72,7 +72,7 @@ func (m *Manager) readChannel(ctx context.Context, row lb.Item) control.Definiti
 }
 
 // AddChannel implements [admin.Configuration].
-func (m *Manager) AddChannel(ctx context.Context, name lb.Stream, r admin.ChannelRequest) (warnings []string, err error) {
+func (m *Manager) AddChannel(ctx context.Context, name lb.Stream, r client.ChannelRequest) (warnings []string, err error) {
 	d, err := config.ReadAddedChannel(name.String(), r)
 	if err != nil {
 		return nil, err

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"srsx/lb"
-	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 	"srsx/test/kit/grouptest"
 )
 
@@ -21,7 +21,7 @@ func TestChannelsAreSharedOnlyIfAllMembersRunThem(t *testing.T) {
 		{"", "in/b", ""}, // it is down, but has read channels
 	} {
 		others["old"] = grouptest.Saying(step.answer)
-		request := admin.ConfigRequest{Text: "channels: [{name: live/show, inputs: [" + step.input + "]}]"}
+		request := client.ConfigRequest{Text: "channels: [{name: live/show, inputs: [" + step.input + "]}]"}
 		_, err := m.Apply(t.Context(), request, "test")
 		isRefusal := errors.Is(err, lb.ErrConflict) && strings.Contains(err.Error(), step.want) && len(m.History()) == 0
 		if (step.want == "" && err != nil) || (step.want != "" && !isRefusal) {

@@ -22,7 +22,7 @@ import (
 	"srsx/lb/group"
 	"srsx/lb/jobs"
 	"srsx/proxy"
-	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 	"srsx/proxy/channel/control"
 	"srsx/proxy/session/sessions"
 )
@@ -216,7 +216,7 @@ func (m *Manager) syncOrigins(ctx context.Context) error {
 
 // Reload reads the peer's own configuration again. An invalid one changes nothing. The result stays in
 // the peer's status until the next reload.
-func (m *Manager) Reload(ctx context.Context) (result admin.Reloaded, err error) {
+func (m *Manager) Reload(ctx context.Context) (result client.Reloaded, err error) {
 	m.reloading.Lock()
 	defer m.reloading.Unlock()
 	defer m.update(func(s *state) {
@@ -235,7 +235,7 @@ func (m *Manager) Reload(ctx context.Context) (result admin.Reloaded, err error)
 	}
 	m.follow(ctx) // a version that was not valid may be so now
 	s := m.state.Load()
-	result = admin.Reloaded{Restart: s.restart, Warnings: slices.Concat(s.replacedSections(), own.Warnings, fileWarnings(s.effective))}
+	result = client.Reloaded{Restart: s.restart, Warnings: slices.Concat(s.replacedSections(), own.Warnings, fileWarnings(s.effective))}
 
 	effect := m.effectOf(before, s.effective)
 	result.Warnings = slices.Concat(result.Warnings, s.effective.HiddenChannels(), effect.Warnings())
@@ -272,9 +272,9 @@ func (s *state) replacedSections() (warnings []string) {
 }
 
 // Effective returns what is in force, without secrets.
-func (m *Manager) Effective() admin.EffectiveConfig {
+func (m *Manager) Effective() client.EffectiveConfig {
 	s := m.state.Load()
-	return admin.EffectiveConfig{
+	return client.EffectiveConfig{
 		Node: m.config.Node, Shared: s.version.view(s.shared), Problem: textOf(s.held()),
 		Sections: s.effective.EffectiveSections(), Settings: s.effective.EffectiveSettings(m.config.Started),
 	}

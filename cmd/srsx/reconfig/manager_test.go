@@ -12,7 +12,7 @@ import (
 	"srsx/lb/group"
 	"srsx/lb/local"
 	"srsx/proxy"
-	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 	"srsx/proxy/session/sessions"
 	"srsx/test/kit/grouptest"
 )
@@ -48,7 +48,7 @@ func start(t *testing.T, store lb.Store, g *group.Group) *Manager {
 }
 
 func TestNothingIsWrittenBesideAnOlderPeer(t *testing.T) {
-	request := admin.ConfigRequest{Text: closed, Base: new(0)}
+	request := client.ConfigRequest{Text: closed, Base: new(0)}
 	backup := newStore(t)
 	if _, err := start(t, backup, group.New("new", "new")).Apply(t.Context(), request, "test"); err != nil {
 		t.Fatal(err)
@@ -74,7 +74,7 @@ func TestVersionThatCannotBeEnforcedRefusesClients(t *testing.T) {
 	if err := m.Await(t.Context()); err == nil || proxy.RefusalOf(err).Reason != "peer has no configuration" {
 		t.Errorf("Await = %v; want a refusal without details", err)
 	}
-	if _, err := m.Apply(t.Context(), admin.ConfigRequest{Text: closed, Base: new(1)}, "test"); err != nil || m.Held() != nil {
+	if _, err := m.Apply(t.Context(), client.ConfigRequest{Text: closed, Base: new(1)}, "test"); err != nil || m.Held() != nil {
 		t.Errorf("a valid version does not end the refusal: %v, %v", err, m.Held())
 	}
 }

@@ -7,7 +7,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 )
 
 const (
@@ -22,7 +22,7 @@ const (
 type scrapeCache struct {
 	mu    sync.Mutex
 	at    time.Time
-	peers []admin.PeerConfig
+	peers []client.PeerConfig
 }
 
 // Collect implements [prometheus.Collector].
@@ -44,7 +44,7 @@ func (m *Manager) Collect(metrics chan<- prometheus.Metric) {
 // Describe implements [prometheus.Collector]. It describes nothing, because the members change.
 func (*Manager) Describe(chan<- *prometheus.Desc) {}
 
-func (m *Manager) comparedPeers() []admin.PeerConfig {
+func (m *Manager) comparedPeers() []client.PeerConfig {
 	if g := m.config.Group; len(g.Names()) > maxAskers && !g.Leads() {
 		return nil
 	}

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"srsx/lb/group"
-	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 	"srsx/proxy/admin/doctor"
 )
 
@@ -32,9 +32,9 @@ type question struct {
 }
 
 type answer struct {
-	Status   *admin.PeerConfig `json:"status"`
-	Revision uint64            `json:"revision"`
-	Digests  map[string]string `json:"digests"`
+	Status   *client.PeerConfig `json:"status"`
+	Revision uint64             `json:"revision"`
+	Digests  map[string]string  `json:"digests"`
 	// RunsChannels is false in a release that cannot read the section "channels".
 	RunsChannels bool `json:"runs_channels,omitempty"`
 	// Unsaved means that the awaited revision is not on the peer's disk.
@@ -61,7 +61,7 @@ func (m *Manager) answerStatus(ctx context.Context, q question) (answer, error) 
 
 	s := m.state.Load()
 	reloadError, _, _ := strings.Cut(textOf(s.reloadError), "; allowed: ") // the list of all keys would bury the cause
-	a := answer{Revision: s.version.revision, Digests: s.digests, RunsChannels: true, Status: &admin.PeerConfig{
+	a := answer{Revision: s.version.revision, Digests: s.digests, RunsChannels: true, Status: &client.PeerConfig{
 		Version: s.version.Number, Problem: textOf(s.held()), OriginError: textOf(s.originError),
 		ReloadError: reloadError, Reloaded: s.reloaded.UTC().Truncate(time.Second), Restart: s.restart,
 	}}
@@ -108,7 +108,7 @@ func (m *Manager) members(answers map[string]*answer) []string {
 }
 
 // Peers returns the state of each member's configuration, by name.
-func (m *Manager) Peers(ctx context.Context) []admin.PeerConfig {
+func (m *Manager) Peers(ctx context.Context) []client.PeerConfig {
 	peers, _ := m.compare(ctx)
 	return peers
 }
@@ -127,7 +127,7 @@ func (d difference) outliers() []string {
 	return slices.Concat(d.groups...)
 }
 
-func (m *Manager) compare(ctx context.Context) (peers []admin.PeerConfig, differences []difference) {
+func (m *Manager) compare(ctx context.Context) (peers []client.PeerConfig, differences []difference) {
 	answers := m.askAll(ctx, callStatus, question{}, statusTimeout)
 	differences = findDifferences(answers)
 	for _, d := range differences {
@@ -137,7 +137,7 @@ func (m *Manager) compare(ctx context.Context) (peers []admin.PeerConfig, differ
 		}
 	}
 	for _, name := range m.members(answers) {
-		peer := admin.PeerConfig{Silent: true}
+		peer := client.PeerConfig{Silent: true}
 		if a := answers[name]; a != nil {
 			peer = *a.Status
 		}
@@ -214,7 +214,7 @@ func (d difference) finding() doctor.Finding {
 	}
 }
 
-func peerFindings(p admin.PeerConfig) (findings []doctor.Finding) {
+func peerFindings(p client.PeerConfig) (findings []doctor.Finding) {
 	add := func(check string, level doctor.Level, what, do string) {
 		findings = append(findings, doctor.Finding{Check: check, Level: level, What: p.Name + " " + what, Do: do})
 	}

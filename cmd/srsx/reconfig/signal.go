@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"srsx/lb/jobs"
-	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 )
 
 // A service manager knows a peer's process and directory, but not its system API, which may be off,
@@ -26,7 +26,7 @@ const (
 
 // signalResult is the content of resultFile.
 type signalResult struct {
-	admin.Reloaded
+	client.Reloaded
 
 	Started time.Time `json:"started"`
 	Error   string    `json:"error,omitempty"`
@@ -47,21 +47,21 @@ func (m *Manager) ReloadOnSignal(ctx context.Context) {
 }
 
 // ReloadBySignal sends SIGHUP to a peer on this host, and waits for the result.
-func ReloadBySignal(ctx context.Context, pid int, dataDir string) (admin.Reloaded, error) {
+func ReloadBySignal(ctx context.Context, pid int, dataDir string) (client.Reloaded, error) {
 	const pollInterval = 20 * time.Millisecond
 	if _, err := os.ReadDir(dataDir); err != nil {
-		return admin.Reloaded{}, fmt.Errorf("-data-dir: %w", err)
+		return client.Reloaded{}, fmt.Errorf("-data-dir: %w", err)
 	}
 	ctx, cancel := context.WithTimeout(ctx, signalTimeout)
 	defer cancel()
 	sent := time.Now()
 	for signal := syscall.SIGHUP; ; signal = 0 { // signal 0 only checks that the process still runs
 		if err := syscall.Kill(pid, signal); err != nil {
-			return admin.Reloaded{}, fmt.Errorf("process %d: %w", pid, err)
+			return client.Reloaded{}, fmt.Errorf("process %d: %w", pid, err)
 		}
 
 		if !jobs.Sleep(ctx, pollInterval) {
-			return admin.Reloaded{}, fmt.Errorf("process %d left no result in %s; if it runs an older release, see its log", pid, dataDir)
+			return client.Reloaded{}, fmt.Errorf("process %d left no result in %s; if it runs an older release, see its log", pid, dataDir)
 		}
 
 		var result signalResult

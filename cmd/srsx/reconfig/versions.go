@@ -10,7 +10,7 @@ import (
 
 	"srsx/cmd/srsx/config"
 	"srsx/lb"
-	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 )
 
 // The table has the current version under one key, and earlier ones in a ring of keys. Each value is a
@@ -133,8 +133,8 @@ func noShared() *config.Shared {
 }
 
 // view returns v as the API shows it, with the text if content is not nil.
-func (v version) view(content *config.Shared) admin.ConfigVersion {
-	view := admin.ConfigVersion{Version: v.Number, Applied: v.Applied, By: v.By, Note: v.Note, Sections: append([]string{}, v.Sections...)}
+func (v version) view(content *config.Shared) client.ConfigVersion {
+	view := client.ConfigVersion{Version: v.Number, Applied: v.Applied, By: v.By, Note: v.Note, Sections: append([]string{}, v.Sections...)}
 	if content != nil {
 		view.Text = content.Redacted()
 	}
@@ -142,8 +142,8 @@ func (v version) view(content *config.Shared) admin.ConfigVersion {
 }
 
 // History returns the versions that are kept, the newest first.
-func (m *Manager) History() []admin.ConfigVersion {
-	views := []admin.ConfigVersion{}
+func (m *Manager) History() []client.ConfigVersion {
+	views := []client.ConfigVersion{}
 	for _, v := range keptVersions(m.config.Store.Tables()) {
 		views = append(views, v.view(nil))
 	}
@@ -151,10 +151,10 @@ func (m *Manager) History() []admin.ConfigVersion {
 }
 
 // Version returns one version with its text. It returns lb.ErrNotFound if that is not kept.
-func (m *Manager) Version(number int) (admin.ConfigVersion, error) {
+func (m *Manager) Version(number int) (client.ConfigVersion, error) {
 	v, err := findVersion(m.config.Store.Tables(), number)
 	if err != nil {
-		return admin.ConfigVersion{}, err
+		return client.ConfigVersion{}, err
 	}
 	content, err := v.parse()
 	return v.view(content), err

@@ -11,6 +11,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 	"srsx/proxy/inet"
 	"srsx/proxy/web/address"
 )
@@ -26,7 +27,7 @@ const (
 type Page struct {
 	Balancer  lb.Balancer
 	Addresses address.Book
-	Pulls     func() []admin.Pull
+	Pulls     func() []client.Pull
 	Ports     Ports
 	System    string        // port of the system API; empty: disabled
 	Dev       bool          // the built-in origin runs
@@ -46,8 +47,8 @@ type status struct {
 	Streams []liveStream `json:"streams"`
 	More    bool         `json:"more"` // Streams was cut
 
-	Heartbeat string                      `json:"heartbeat"`
-	Refused   []admin.RefusedRegistration `json:"refused"`
+	Heartbeat string                       `json:"heartbeat"`
+	Refused   []client.RefusedRegistration `json:"refused"`
 }
 
 type liveStream struct {

@@ -12,7 +12,7 @@ import (
 
 	"srsx/lb"
 	"srsx/lb/local"
-	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 	"srsx/proxy/inet"
 	"srsx/proxy/web/player"
 )
@@ -36,7 +36,7 @@ func TestListHasOnlyLiveStreamsAndSaysWhenCut(t *testing.T) {
 	all, _ := inet.ParseNetworks("0.0.0.0/0")
 	page := player.Page{
 		Balancer: b, ListTo: all, Ports: player.Ports{Hosts: map[string]netip.Addr{"rtmp": netip.MustParseAddr("10.0.0.7")}},
-		Pulls: func() []admin.Pull { return []admin.Pull{{Stream: lb.DefaultVHost + "/live/pulled", Buffer: 1}} },
+		Pulls: func() []client.Pull { return []client.Pull{{Stream: lb.DefaultVHost + "/live/pulled", Buffer: 1}} },
 	}
 	for prefix, want := range map[string]int{"": 100, "live/cam0": 100, "live/直": 2, "live/awaited": 0, "live/pulled": 1} {
 		w := httptest.NewRecorder()

@@ -12,7 +12,7 @@ import (
 	"srsx/lb"
 	"srsx/lb/group"
 	"srsx/proxy"
-	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 	"srsx/proxy/http/hls/link"
 	"srsx/proxy/http/httpstream"
 	"srsx/proxy/rtmp"
@@ -50,19 +50,19 @@ func (e Explainer) View() access.View { return e.Policy.View() }
 
 // Explain decides on a client without opening a session. An error means that the address is not
 // usable, and quotes no key.
-func (e Explainer) Explain(address string, from netip.Addr, publish bool) (admin.AccessDecision, error) { //nolint:revive // publish is the direction
+func (e Explainer) Explain(address string, from netip.Addr, publish bool) (client.AccessDecision, error) { //nolint:revive // publish is the direction
 	request, err := e.requestOf(address, proxy.Request{Publish: publish})
 	if err != nil {
-		return admin.AccessDecision{}, errors.New(e.Redact(err.Error()))
+		return client.AccessDecision{}, errors.New(e.Redact(err.Error()))
 	}
 
 	if publish && !request.Publish {
-		return admin.AccessDecision{}, errors.New("it can only play; a publisher uses RTMP, WHIP, or SRT with m=publish")
+		return client.AccessDecision{}, errors.New("it can only play; a publisher uses RTMP, WHIP, or SRT with m=publish")
 	}
 
 	request.Client = netip.AddrPortFrom(from, 0)
 
-	d := admin.AccessDecision{Stream: e.RedactStream(request.Stream).Short(), Publish: request.Publish, From: from.String()}
+	d := client.AccessDecision{Stream: e.RedactStream(request.Stream).Short(), Publish: request.Publish, From: from.String()}
 	d.Grant, d.Hook, err = e.Router.ExplainAccess(request)
 	d.Admitted = err == nil
 	d.Reason = "by " + d.Grant.Describe()

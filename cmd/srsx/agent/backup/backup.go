@@ -15,6 +15,7 @@ import (
 	"srsx/lb/local"
 	"srsx/lb/shared"
 	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 	"srsx/proxy/admin/peers"
 	"srsx/proxy/session/access"
 	"srsx/proxy/session/streamkey"
@@ -29,7 +30,7 @@ type Group interface {
 	WriteSnapshot(w io.Writer) error
 	RestoreSnapshot(ctx context.Context, r io.Reader) error
 	// Merge adds what the log's state lacks.
-	Merge(ctx context.Context, other *fsm.State) (admin.Learnt, error)
+	Merge(ctx context.Context, other *fsm.State) (client.Learnt, error)
 }
 
 // Service implements [admin.Backups]. Exactly one of Group and Alone is set.
@@ -195,18 +196,18 @@ func (b Service) awaitItems(ctx context.Context, before, items lb.Tables) (uncon
 
 // Learn merges a snapshot into the group's state, for a migration. It returns [shared.ErrForeign] for
 // that of another fleet, and [lb.ErrConflict] if there is no group or it cannot hold the items.
-func (b Service) Learn(ctx context.Context, r io.Reader, options admin.MergeOptions) (admin.Learnt, error) {
+func (b Service) Learn(ctx context.Context, r io.Reader, options admin.MergeOptions) (client.Learnt, error) {
 	if b.Group == nil {
-		return admin.Learnt{}, fmt.Errorf("%w: this peer runs without a cluster", lb.ErrConflict)
+		return client.Learnt{}, fmt.Errorf("%w: this peer runs without a cluster", lb.ErrConflict)
 	}
 
 	other, err := fsm.Restore(r)
 	if err != nil {
-		return admin.Learnt{}, err
+		return client.Learnt{}, err
 	}
 
 	if !options.Foreign && !b.Schema.MayMerge(b.Store.Tables(), other.Tables()) {
-		return admin.Learnt{}, shared.ErrForeign
+		return client.Learnt{}, shared.ErrForeign
 	}
 
 	if other.Tables().Len() > 0 && b.Store.Tables().Len() == 0 {
@@ -218,7 +219,7 @@ func (b Service) Learn(ctx context.Context, r io.Reader, options admin.MergeOpti
 	}
 
 	if err != nil {
-		return admin.Learnt{}, err
+		return client.Learnt{}, err
 	}
 
 	return b.Group.Merge(ctx, other)

@@ -12,7 +12,7 @@ import (
 	"srsx/cmd/srsx/reconfig"
 	"srsx/lb"
 	"srsx/lb/shared"
-	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 	"srsx/proxy/admin/doctor"
 	"srsx/proxy/edgelink"
 	"srsx/proxy/origin/detect"
@@ -74,7 +74,7 @@ func (c *Checker) Diagnose(ctx context.Context) []doctor.Finding {
 	return append(findings, doctor.Peers(ctx, peers)...)
 }
 
-func (c *Checker) doctorPeers(members []admin.Member) []doctor.Peer {
+func (c *Checker) doctorPeers(members []client.Member) []doctor.Peer {
 	var peers []doctor.Peer
 	for _, m := range members {
 		peer := doctor.Peer{

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 	"srsx/proxy/admin/doctor"
 )
 
@@ -33,7 +33,7 @@ func (c *Checker) redisHostFindings() []doctor.Finding {
 	members := c.Backend.Members()
 	for _, m := range members {
 		hasRedis := c.Settings.RedisServer.IsOnlyAt(m.Addr) || c.Settings.RedisServer.IsOnlyAt(m.Name)
-		if hasRedis && slices.ContainsFunc(members, func(other admin.Member) bool { return other.Addr != m.Addr }) {
+		if hasRedis && slices.ContainsFunc(members, func(other client.Member) bool { return other.Addr != m.Addr }) {
 			return []doctor.Finding{doctor.Warning("Redis", "it runs on the host of "+m.Name+", whose failure stops new streams at all peers",
 				"set serve-alone: true on all peers, or use Redis with Sentinel")}
 		}

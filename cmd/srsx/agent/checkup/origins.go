@@ -9,7 +9,7 @@ import (
 	"srsx/cmd/srsx/config"
 	"srsx/lb"
 	"srsx/proxy"
-	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 	"srsx/proxy/admin/doctor"
 	"srsx/proxy/inet/hostnet"
 )
@@ -68,7 +68,7 @@ func awaitedOrigins(settings *config.Config, origins []lb.OriginStatus) (finding
 
 // hostOnlyOrigins names the origins whose address leads to another server at each host, if proxies run on several.
 // The peers cannot correct an address that an operator has written, or the only one on which an origin listens.
-func hostOnlyOrigins(members []admin.Member, origins []lb.OriginStatus) (findings []doctor.Finding) {
+func hostOnlyOrigins(members []client.Member, origins []lb.OriginStatus) (findings []doctor.Finding) {
 	hosts := make(map[netip.Addr]bool) // this one is the zero address
 	for _, m := range members {
 		addr, _ := hostnet.Bound(cmp.Or(m.Gossip, m.System))

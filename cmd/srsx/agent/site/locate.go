@@ -7,7 +7,7 @@ import (
 	"unicode"
 
 	"srsx/lb"
-	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 	"srsx/proxy/inet/urltext"
 	"srsx/proxy/transport/hop"
 	"srsx/proxy/web/address"
@@ -20,9 +20,9 @@ type location struct {
 }
 
 type locatedEdge struct {
-	Host      string          `json:"host"`
-	Addresses []admin.Address `json:"addresses"`
-	Locate    string          `json:"locate,omitempty"` // where to ask if this peer is gone
+	Host      string           `json:"host"`
+	Addresses []client.Address `json:"addresses"`
+	Locate    string           `json:"locate,omitempty"` // where to ask if this peer is gone
 }
 
 // ServeLocation serves /locate.json, which has the parameters stream and query. It checks no key and places no
@@ -65,7 +65,7 @@ func (s *Site) questionOf(r *http.Request, stream lb.Stream) lb.EdgeQuestion {
 }
 
 func (s *Site) addressesAt(edge lb.EdgeSite, wanted address.Request) locatedEdge {
-	located := locatedEdge{Host: edge.Host, Addresses: []admin.Address{}}
+	located := locatedEdge{Host: edge.Host, Addresses: []client.Address{}}
 	if base := edge.Base("http", "http"); base != "" {
 		located.Locate = base + "/locate.json"
 	}
@@ -80,7 +80,7 @@ func (s *Site) addressesAt(edge lb.EdgeSite, wanted address.Request) locatedEdge
 			a.Rest = withParameter(a.Rest, hop.Located)
 		}
 
-		located.Addresses = append(located.Addresses, admin.Address{Kind: a.Kind, URL: base + a.Rest})
+		located.Addresses = append(located.Addresses, client.Address{Kind: a.Kind, URL: base + a.Rest})
 	}
 
 	return located

@@ -8,6 +8,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 	"srsx/proxy/inet/hostnet"
 	"srsx/proxy/web/console"
 	"srsx/proxy/web/player"
@@ -78,11 +79,11 @@ func (s *Site) PlayerPage() *player.Page {
 }
 
 // Pulls lists the streams that this peer pulls for its viewers, as the page and the system API show them.
-func (s *Site) Pulls() []admin.Pull {
-	var pulls []admin.Pull
+func (s *Site) Pulls() []client.Pull {
+	var pulls []client.Pull
 	for _, p := range s.Edges.Pulls() {
 		_, origin, _ := s.Balancer.Lookup(p.Stream)
-		pulls = append(pulls, admin.Pull{
+		pulls = append(pulls, client.Pull{
 			Stream: p.Stream.String(), Kind: p.Kind, From: origin.ID, Viewers: p.Viewers,
 			HitRatio: math.Round(p.HitRatio()*1000) / 1000, Buffer: p.Buffer, Started: p.Started,
 		})

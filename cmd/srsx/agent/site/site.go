@@ -15,6 +15,7 @@ import (
 	"srsx/lb"
 	"srsx/lb/locate"
 	"srsx/proxy/admin"
+	"srsx/proxy/admin/client"
 	"srsx/proxy/edge"
 	"srsx/proxy/edgelink"
 	"srsx/proxy/http/httpstream/wayback"
@@ -93,12 +94,12 @@ func (p publicSite) Server(s lb.Stream) string {
 	return base + "/" + s.App
 }
 
-func (p publicSite) Addresses(s lb.Stream, publish bool, query string) []admin.Address {
-	list := []admin.Address{}
+func (p publicSite) Addresses(s lb.Stream, publish bool, query string) []client.Address {
+	list := []client.Address{}
 	for _, a := range p.site.Book.Lasting(address.Request{Stream: s, Publish: publish, Query: query}) {
 		base := p.base(a.Listener, a.Scheme())
 		if base != "" {
-			list = append(list, admin.Address{Kind: a.Kind, URL: base + a.Rest})
+			list = append(list, client.Address{Kind: a.Kind, URL: base + a.Rest})
 		}
 	}
 
