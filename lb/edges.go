@@ -15,9 +15,9 @@ type EdgeReport struct {
 	Stopping bool   `json:"stopping,omitempty"`
 	NotReady string `json:"not_ready,omitempty"` // why it refuses viewers
 
-	// Drain is added by peers. They set NotReady with it, for older releases.
+	// Drain is added by peers. They set NotReady with it, for a peer that does not know of the drain yet.
 	Drain EdgeDrain `json:"drain,omitzero"`
-	// Arrivals counts the redirected requests that have come, by listener. An older release has none.
+	// Arrivals counts the redirected requests that have come, by listener.
 	Arrivals map[string]uint64 `json:"arrivals,omitempty"`
 
 	Pulls []EdgePull `json:"pulls,omitempty"`
@@ -36,7 +36,7 @@ type EdgeSite struct {
 	Ports     map[string]EdgePort `json:"ports,omitempty"` // by the listener's flag: rtmp, http, api, srt
 	Region    string              `json:"region,omitempty"`
 	Redirects bool                `json:"redirects,omitempty"`  // it may send a viewer on
-	LeadsBack bool                `json:"leads_back,omitempty"` // it can give HLS viewers a way back
+	LeadsBack bool                `json:"leads_back,omitempty"` // always true; without it, peers of 0.7.0 give HLS viewers no way back
 }
 
 // EdgePort is one listener of an edge.

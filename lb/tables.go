@@ -62,9 +62,8 @@ type Store interface {
 	WatchTable(table string) <-chan struct{}
 
 	// WriteItems commits all of the writes or none. When it returns nil, Tables has them. It returns
-	// ErrConflict if an item has another revision, ErrLimit if one exceeds fsm.MaxItemKey or
-	// fsm.MaxItemValue, and ErrOlderPeers if the cluster has no items yet and a member cannot read
-	// them. After ErrUndecided the writes may still be committed.
+	// ErrConflict if an item has another revision, and ErrLimit if one exceeds fsm.MaxItemKey or
+	// fsm.MaxItemValue. After ErrUndecided the writes may still be committed.
 	WriteItems(ctx context.Context, writes ...ItemWrite) error
 
 	// Commit is WriteItems for a change that Tables has already. It returns ErrUndecided while neither a

@@ -7,15 +7,13 @@ import (
 	"io"
 	"net"
 	"os"
-	"strings"
 	"syscall"
 	"testing"
 
 	"srsx/lb"
 )
 
-// The texts are those of 0.6.0.
-func TestVerdictHasTheSameCodesAsAnOlderPeersText(t *testing.T) {
+func TestVerdictKeepsItsCodesAndTextInTheLog(t *testing.T) {
 	const voters = "; a majority of the voters does not reach it"
 	hangs := lb.VerdictOf(context.DeadlineExceeded)
 	refused := fmt.Errorf("dial: %w", syscall.ECONNREFUSED)
@@ -34,12 +32,8 @@ func TestVerdictHasTheSameCodesAsAnOlderPeersText(t *testing.T) {
 		{lb.VerdictOf(lb.ErrFailsWithOthers).ConfirmedBy(lb.ErrSeenDead), lb.FaultNoAnswer, "other origins fail too" + voters},
 		{hangs.ConfirmedBy(fmt.Errorf("%w; %w", refused, lb.ErrSeenDead)), lb.FaultRefused, "context deadline exceeded; dial: connection refused" + voters},
 	} {
-		if c.got.Fault != c.want || c.got != lb.DecodeVerdict(c.text) || c.got != lb.DecodeVerdict(c.got.Encode()) {
-			t.Errorf("%#v, and %#v from the text; want fault %d in both, also from the log", c.got, lb.DecodeVerdict(c.text), c.want)
-		}
-
-		if stored := (lb.Verdict{Text: c.got.Encode()}); stored.Summary() != c.got.Summary() {
-			t.Errorf("an older peer reads %q in the log; want %q", stored.Summary(), c.got.Summary())
+		if read := lb.DecodeVerdict(c.got.Encode()); c.got.Fault != c.want || c.got.Text != c.text || read != c.got {
+			t.Errorf("%#v, and %#v from the log; want fault %d and the text %q in both", c.got, read, c.want, c.text)
 		}
 	}
 }
@@ -52,11 +46,21 @@ func TestWordsDoNotDecideAVerdict(t *testing.T) {
 	}
 }
 
-func TestOlderPeerSeesThatAnOriginWasAlreadyGone(t *testing.T) {
-	const prefix = "lost together with another origin: "
-	stored := lb.Verdict{Fault: lb.FaultAlreadyGone, Text: "EOF"}.Encode()
+func TestStoredReasonsAreRead(t *testing.T) {
+	const gone = "lost together with another origin: "
 
-	if !strings.HasPrefix(stored, prefix) || lb.DecodeVerdict(stored) != lb.DecodeVerdict(prefix+"EOF") {
-		t.Errorf("stored %q, read as %#v; want the meaning of %q", stored, lb.DecodeVerdict(stored), prefix+"EOF")
+	for reason, want := range map[string]lb.Verdict{
+		"code 1.0: EOF":         {Fault: lb.FaultNoAnswer, Text: "EOF"},
+		gone + "code 32.0: EOF": {Fault: lb.FaultAlreadyGone, Text: gone + "EOF"},
+		"EOF":                   {Text: "EOF"},
+		gone + "EOF":            {Fault: lb.FaultAlreadyGone, Text: gone + "EOF"},
+	} {
+		if got := lb.DecodeVerdict(reason); got != want {
+			t.Errorf("%q is read as %#v; want %#v", reason, got, want)
+		}
+	}
+
+	if got, want := (lb.Verdict{Fault: lb.FaultAlreadyGone, Text: "EOF"}).Encode(), gone+"code 32.0: EOF"; got != want {
+		t.Errorf("stored %q; want %q", got, want)
 	}
 }

@@ -6,11 +6,9 @@ import (
 	"io"
 	"os"
 	"strings"
-	"syscall"
 )
 
-// This file is the only one that reads the text of a verdict. The log has just a text for it, and peers up to 0.6.0 send
-// no codes. They look at the start and the end of a text, so the codes go in between.
+// The log has just a text for a verdict, so the codes are a part of that text. This file is the only one that reads it.
 const (
 	gonePrefix = "lost together with another origin: "
 	codeFormat = "code %d.%d: " // fault and port
@@ -26,43 +24,18 @@ func (v Verdict) Encode() string {
 	return text
 }
 
-// DecodeVerdict reads a result of [Verdict.Encode], or the plain text of an older peer.
+// DecodeVerdict reads a result of [Verdict.Encode]. A stored log may also have reasons without codes.
 func DecodeVerdict(reason string) Verdict {
 	var v Verdict
 	if _, err := fmt.Sscanf(strings.TrimPrefix(reason, gonePrefix), codeFormat, &v.Fault, &v.Port); err != nil {
-		return verdictOfOlderPeer(reason)
+		if strings.HasPrefix(reason, gonePrefix) {
+			return Verdict{Fault: FaultAlreadyGone, Text: reason}
+		}
+
+		return Verdict{Text: reason}
 	}
 
 	v.Text = strings.Replace(reason, fmt.Sprintf(codeFormat, v.Fault, uint8(v.Port)), "", 1)
-
-	return v
-}
-
-func verdictOfOlderPeer(text string) Verdict {
-	v := Verdict{Text: text}
-	if text == "" {
-		return v
-	}
-
-	cause := v.Summary()
-	for fault, isMeant := range map[Fault]bool{
-		FaultNoAnswer:    strings.HasPrefix(cause, "no answer") || cause == ErrSilentPort.Error() || cause == ErrFailsWithOthers.Error(),
-		FaultStalled:     text == ErrStalled.Error(),
-		FaultRefused:     strings.Contains(text, syscall.ECONNREFUSED.Error()),
-		FaultTLS:         strings.Contains(text, "dial tls ") || strings.Contains(text, "it takes only TLS"),
-		FaultAlreadyGone: strings.HasPrefix(text, gonePrefix),
-	} {
-		if isMeant {
-			v.Fault |= fault
-		}
-	}
-
-	for _, port := range HasURL.Protocols() {
-		if strings.HasSuffix(text, SilentPortError{port}.Error()) {
-			v.Fault |= FaultSilentPort
-			v.Port = port
-		}
-	}
 
 	return v
 }

@@ -223,7 +223,7 @@ const (
 // Obstacle says why a stream cannot move now without the risk of a cut, or returns "".
 func (l *Ledger) Obstacle(p *lb.Placement) string {
 	_, hasPublisher := l.Publisher(p.Stream)
-	isSilent := func(h lb.Holder) bool { return l.peers.Of(h.Peer) == nil } // an older release sends no reports
+	isSilent := func(h lb.Holder) bool { return l.peers.Of(h.Peer) == nil }
 	switch {
 	case p.Found():
 		return Found
@@ -257,9 +257,8 @@ func (l *Ledger) Needs(name lb.Stream) (n Needs) {
 	}
 
 	for _, u := range s.uses {
-		lacksDetails := u.NeedsKind && u.Plays == 0 && u.Players > 0 // from an older release
 		n.NeedsKind = n.NeedsKind || u.NeedsKind
-		n.BoundToKind = n.BoundToKind || u.BoundToKind || lacksDetails
+		n.BoundToKind = n.BoundToKind || u.BoundToKind
 		n.PlaysHLS = n.PlaysHLS || u.PlaysHLS
 		n.Plays |= u.Plays
 		n.Seats += u.Seats

@@ -126,4 +126,3 @@ func (l *memoryLog) View(read func(*fsm.State)) {
 
 func (*memoryLog) Await(context.Context, uint64) error { return nil }
 func (*memoryLog) Decisive() error                     { return nil }
-func (*memoryLog) CommonVersion() uint8                { return fsm.BatchVersion }

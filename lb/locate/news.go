@@ -151,7 +151,7 @@ func (l *Locator) hear(message news) group.Nothing {
 
 	now := time.Now()
 	for _, report := range message.Reports {
-		l.board.Hear(l.config.Drains.mark(report), now) // an older peer does not mark it
+		l.board.Hear(l.config.Drains.mark(report), now)
 	}
 
 	if message.Seen != nil {

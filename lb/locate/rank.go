@@ -190,10 +190,6 @@ func (e *edge) mismatch(v *Viewer, now time.Time) string {
 		return "viewers do not arrive there"
 	}
 
-	if v.Avoids != "" && !e.LeadsBack {
-		return "its release cannot take over a viewer"
-	}
-
 	if v.Listener == "" {
 		return ""
 	}

@@ -148,7 +148,7 @@ func (b *broker) acquireNew(ctx context.Context, w lb.Want, l *lb.Lease) error {
 	if b.log.standalone {
 		result = b.batcher.placeNow(ctx, w)
 	} else {
-		result = b.placeAtLeader(ctx, w)
+		result = b.batcher.submit(ctx, w)
 	}
 
 	if result.err != nil {
@@ -158,30 +158,6 @@ func (b *broker) acquireNew(ctx context.Context, w lb.Want, l *lb.Lease) error {
 	err := b.acquirePlaced(w, l)
 	l.Created = result.created && l.Placement.Generation == result.generation
 	return err
-}
-
-// placeAtLeader also works with a leader of an older release, which finds no origin for a protocol that it does not
-// know. Every origin has RTMP, so the second request asks for that, and avoids the origins that lack the protocol.
-func (b *broker) placeAtLeader(ctx context.Context, w lb.Want) placeResult {
-	result := b.batcher.submit(ctx, w)
-	if w.Protocol.Has(lb.IsStandard) || !errors.Is(result.err, lb.ErrNoOrigin) {
-		return result
-	}
-
-	plain := w
-	plain.Protocol = lb.RTMP
-	plain.Avoid = slices.Clone(w.Avoid)
-	for o := range b.replica.snapshot.Load().EachOrigin() {
-		if len(o.Endpoints.Of(w.Protocol)) == 0 {
-			plain.Avoid = append(plain.Avoid, o.ID)
-		}
-	}
-
-	if second := b.batcher.submit(ctx, plain); second.err == nil {
-		return second
-	}
-
-	return result
 }
 
 // Release implements lb.Balancer.

@@ -115,4 +115,3 @@ func (own *ownOrigins) View(read func(*fsm.State)) {
 func (*ownOrigins) Now() time.Time                      { return time.Now() }
 func (*ownOrigins) Await(context.Context, uint64) error { return nil }
 func (*ownOrigins) Decisive() error                     { return nil }
-func (*ownOrigins) CommonVersion() uint8                { return fsm.BatchVersion }

@@ -8,7 +8,7 @@ import (
 	"srsx/lb/load"
 )
 
-// The calls of this package. Released peers read their JSON, so field names must not change, and an empty
+// The calls of this package. Peers of the last release read their JSON, so field names must not change, and an empty
 // question stays null.
 const (
 	callPlace     = group.Call[placeRequest, placeReply](group.Place)

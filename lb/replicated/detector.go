@@ -19,7 +19,7 @@ type probeRequest struct {
 	Incarnation lb.Incarnation
 	Alive       bool   // the claim to confirm
 	Index       uint64 // log index that the voter must have applied
-	// SilentPort, if set, is the claim instead: that port answers nothing. An older release probes as usual.
+	// SilentPort, if set, is the claim instead: that port answers nothing.
 	SilentPort *lb.Protocol `json:",omitempty"`
 }
 

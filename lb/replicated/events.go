@@ -62,7 +62,7 @@ func (j *journal) add(c fsm.Change, at time.Time) {
 }
 
 // undoesFailover reports whether a move returns a stream to an origin from which it has failed over without
-// its publisher. The command that all releases can read has no reason of its own.
+// its publisher. The command has no reason of its own.
 func (j *journal) undoesFailover(move fsm.Change) bool {
 	for age := range len(j.ring) {
 		e := &j.ring[(j.oldest+len(j.ring)-1-age)%len(j.ring)]

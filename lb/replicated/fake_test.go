@@ -23,7 +23,6 @@ type log struct {
 	mu      sync.Mutex // guards what follows
 	entries []entry
 	peers   []*peer
-	older   atomic.Bool // a member runs an older release
 
 	usageReports atomic.Int64
 }
@@ -144,9 +143,6 @@ func (p *peer) Ask(ctx context.Context, request []byte) ([]byte, error) {
 	if request[0] == 16 {
 		p.log.usageReports.Add(1)
 	}
-	if p.log.older.Load() {
-		request = withoutRTSP(request)
-	}
 	answer, err := p.log.peers[0].group.AnswerAsLeader(ctx, "", request)
 	if request[0] == 6 && err != nil {
 		p.refused.Add(1)
@@ -259,11 +255,4 @@ func fakeOrigin(id string) lb.Origin {
 		ID: lb.OriginID(id), Incarnation: lb.Incarnation{Server: id, PID: "1"}, Weight: lb.DefaultWeight,
 		Endpoints: lb.Endpoints{RTMP: []string{id + ".invalid:1935"}},
 	}
-}
-
-func (p *peer) CommonVersion() uint8 {
-	if p.log.older.Load() {
-		return fsm.RunsVersion
-	}
-	return fsm.BatchVersion
 }

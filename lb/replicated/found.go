@@ -18,7 +18,6 @@ func (op *operator) Adopt(ctx context.Context, id lb.OriginID, streams ...lb.Str
 
 	var commands []fsm.Command
 	limits := newDecider(op.policy.Load, op.limits.Load)
-	version := node.CommonVersion()
 	node.View(func(s *fsm.State) {
 		o, known := s.Origin(id)
 		if !known {
@@ -35,7 +34,7 @@ func (op *operator) Adopt(ctx context.Context, id lb.OriginID, streams ...lb.Str
 			}
 
 			if op.replica.sessionsOn(stream).publishers == 0 {
-				commands = append(commands, s.AdoptCommands(stream, o, version)...)
+				commands = append(commands, s.AdoptCommands(stream, o, fsm.BatchVersion)...)
 			}
 		}
 	})

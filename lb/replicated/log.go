@@ -26,8 +26,6 @@ type Node interface {
 	Now() time.Time
 	// Decisive returns nil if a leader is reachable, or the reason why not.
 	Decisive() error
-	// CommonVersion returns the newest batch version that every member reads.
-	CommonVersion() uint8
 }
 
 // sharedLog is the [Node] and the way to its leader, for callers that may come before Run or after Close.
@@ -70,14 +68,7 @@ func (s *sharedLog) Decisive() error {
 }
 
 // CanMove implements lb.Balancer.
-func (s *sharedLog) CanMove() error {
-	node, err := s.running()
-	if err == nil && node.CommonVersion() < fsm.CopiesVersion {
-		return lb.ErrOlderPeers
-	}
-
-	return err
-}
+func (*sharedLog) CanMove() error { return nil }
 
 // propose commits commands in one entry, and returns the error of the first.
 func (s *sharedLog) propose(ctx context.Context, commands ...fsm.Command) error {

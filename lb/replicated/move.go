@@ -13,10 +13,6 @@ import (
 
 // Evacuate implements lb.Balancer.
 func (op *operator) Evacuate(ctx context.Context, id lb.OriginID, deadline time.Time) error {
-	if op.log.CanMove() != nil {
-		return op.Drain(ctx, id, deadline)
-	}
-
 	until, err := op.log.drainUntil(ctx, id, deadline)
 	if err != nil {
 		return err
@@ -60,7 +56,7 @@ func (op *operator) moveCommand(s lb.Stream, to lb.OriginID) fsm.Command {
 
 	unpublished := !p.Publishing && local.publishers == 0
 	unmovable := local.publishers > 0 && local.feeders == 0
-	if unpublished || unmovable || p.Origin == to || from.State == lb.Down || op.log.CanMove() != nil {
+	if unpublished || unmovable || p.Origin == to || from.State == lb.Down {
 		return fsm.Move{Stream: s, To: to, Incarnation: target.Incarnation}
 	}
 

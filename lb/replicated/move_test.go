@@ -61,36 +61,12 @@ func (f moveFixture) evacuate() {
 	must(f.T, f.all[2].Evacuate(f.Context(), "x", time.Time{}))
 }
 
-func (f moveFixture) expectOldCommands() {
-	f.Helper()
-	if commands := f.all[0].log.since(0); fsm.VersionOf(commands...) != fsm.FirstVersion {
-		f.Errorf("an older release cannot read the log: %+v", commands)
-	}
-}
-
-func TestOrdinaryUseWritesNothingNew(t *testing.T) {
+func TestDrainAndEndedFeedMoveNothing(t *testing.T) {
 	withPublisher(t, publisher("s"), func(f moveFixture) {
 		f.all[1].FeedStarted(f.lease, "x")
 		f.all[1].FeedEnded(f.lease, "x", io.EOF)
 		must(f.T, f.all[0].Adopt(f.Context(), "y", want("found").Stream), f.all[0].Drain(f.Context(), "x", time.Time{}))
 		f.expectAfter(time.Minute, "x")
-		f.expectOldCommands()
-	})
-}
-
-func TestOlderPeerGetsTheOldCommands(t *testing.T) {
-	withPublisher(t, publisher("s"), func(f moveFixture) {
-		f.all[0].log.older.Store(true)
-		f.all[1].SetPolicy(twoCopies())
-		f.expectAfter(time.Second, "x")
-		f.evacuate()
-		f.expectAfter(5*time.Second, "x")
-		must(f.T, f.all[0].Adopt(f.Context(), "x", want("found").Stream), f.all[2].Move(f.Context(), f.stream, "y"), f.all[0].Ready(f.Context(), "x"))
-		acquire(f.T, f.all[1], publisher("s"))
-		f.expectAfter(time.Second, "y")
-		f.expectOldCommands()
-		f.all[0].log.older.Store(false)
-		f.expectAfter(time.Second, "y x:joining")
 	})
 }
 

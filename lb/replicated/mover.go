@@ -96,7 +96,7 @@ func (m *mover) moveQueued(ctx context.Context, node Node) error {
 	}
 
 	_, err := proposeWithTimeout(ctx, node, pass.commands...)
-	if len(pass.request.Needs)+len(pass.request.Fixed) > 0 && m.log.CanMove() == nil {
+	if len(pass.request.Needs)+len(pass.request.Fixed) > 0 {
 		err = errors.Join(err, m.requestFromLeader(ctx, node, pass.request))
 	}
 

@@ -2,13 +2,10 @@ package replicated
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"slices"
 
 	"srsx/fsm"
 	"srsx/lb"
-	"srsx/lb/group"
 )
 
 // planner asks the leader for what needs the loads: choices, plans and rebalances.
@@ -18,7 +15,7 @@ type explainRequest struct {
 	lb.Want
 
 	Peer string `json:",omitempty"` // that asks
-	// Reserve counts the stream on the chosen origin until it has moved there. An older leader ignores it.
+	// Reserve counts the stream on the chosen origin until it has moved there.
 	Reserve bool `json:",omitempty"`
 }
 
@@ -104,7 +101,7 @@ func (pl *planner) Capacity(ctx context.Context) (c lb.Capacity, err error) {
 		return c, err
 	}
 
-	return askAboutLoads(ctx, pl.log, callCapacity, nil)
+	return askLeader(ctx, pl.log, callCapacity, nil)
 }
 
 // rebalanceRequest asks the leader for a plan.
@@ -118,45 +115,30 @@ type progressRequest struct{ Cancel bool }
 
 // PlanRebalance implements lb.Balancer.
 func (pl *planner) PlanRebalance(ctx context.Context, maxMoves int) (plan lb.RebalancePlan, err error) {
-	plan, err = askAboutLoads(ctx, pl.log, callRebalance, rebalanceRequest{MaxMoves: maxMoves})
+	plan, err = askLeader(ctx, pl.log, callRebalance, rebalanceRequest{MaxMoves: maxMoves})
 	if err != nil || plan.Unmeasured == 0 || !pl.log.sleep(ctx, usageInterval+reportInterval/2) {
 		return plan, err
 	}
 
-	return askAboutLoads(ctx, pl.log, callRebalance, rebalanceRequest{MaxMoves: maxMoves})
+	return askLeader(ctx, pl.log, callRebalance, rebalanceRequest{MaxMoves: maxMoves})
 }
 
 // StartRebalance implements lb.Balancer.
 func (pl *planner) StartRebalance(ctx context.Context, maxMoves int) (plan lb.RebalancePlan, err error) {
-	err = pl.log.CanMove()
-	if err != nil {
-		return plan, err
-	}
-
 	_, err = pl.PlanRebalance(ctx, maxMoves) // it waits for the audiences of new streams
 	if err != nil {
 		return plan, err
 	}
 
-	return askAboutLoads(ctx, pl.log, callRebalance, rebalanceRequest{MaxMoves: maxMoves, Start: true})
+	return askLeader(ctx, pl.log, callRebalance, rebalanceRequest{MaxMoves: maxMoves, Start: true})
 }
 
 // Rebalance implements lb.Balancer.
 func (pl *planner) Rebalance(ctx context.Context) (lb.Rebalance, error) {
-	return askAboutLoads(ctx, pl.log, callProgress, progressRequest{})
+	return askLeader(ctx, pl.log, callProgress, progressRequest{})
 }
 
 // CancelRebalance implements lb.Balancer.
 func (pl *planner) CancelRebalance(ctx context.Context) (lb.Rebalance, error) {
-	return askAboutLoads(ctx, pl.log, callProgress, progressRequest{Cancel: true})
-}
-
-// askAboutLoads is askLeader for the calls that the leader of an older release lacks.
-func askAboutLoads[Q, A any](ctx context.Context, log *sharedLog, call group.Call[Q, A], question Q) (A, error) {
-	answer, err := askLeader(ctx, log, call, question)
-	if errors.Is(err, group.ErrTooOld) {
-		return answer, fmt.Errorf("%w: the leader does not measure loads", lb.ErrOlderPeers)
-	}
-
-	return answer, err
+	return askLeader(ctx, pl.log, callProgress, progressRequest{Cancel: true})
 }

@@ -10,8 +10,7 @@ import (
 	"srsx/lb"
 )
 
-// auditKey in the reply to a report asks for report.Publishing. No origin has this id, so
-// older peers ignore it.
+// auditKey in the reply to a report asks for report.Publishing. No origin has this id.
 const auditKey lb.OriginID = ""
 
 // publisherAudit finds the publishers that died with their peer. The state does not record which

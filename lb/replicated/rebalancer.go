@@ -208,7 +208,7 @@ func (r *rebalancer) tick(ctx context.Context) {
 func (r *rebalancer) planAutomatic(ctx context.Context) {
 	interval := r.decider.policy().RebalanceInterval
 	hasReports := time.Since(r.termStarted) >= lookInterval
-	if interval == 0 || !hasReports || r.node.CommonVersion() < fsm.CopiesVersion {
+	if interval == 0 || !hasReports {
 		r.looks = 0
 		return
 	}

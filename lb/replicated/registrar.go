@@ -33,7 +33,7 @@ func (l *leader) register(ctx context.Context, r lb.Registration) error {
 	var known bool
 	l.node.View(func(s *fsm.State) { old, known = s.Origin(r.Origin.ID) })
 	if lb.IsEncrypted(old) && !lb.IsEncrypted(r.Origin) {
-		return nil // ignored, because an error would stop a peer of an older release
+		return nil // it stays encrypted until it is removed
 	}
 
 	restarted := known && old.Incarnation != r.Origin.Incarnation

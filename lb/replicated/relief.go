@@ -11,7 +11,7 @@ import (
 
 // relieve starts a rebalance of the origins that are about to turn players away, and reports whether it has moves.
 func (r *rebalancer) relieve(ctx context.Context) bool {
-	if time.Since(r.lastRelief) < lookInterval || r.node.CommonVersion() < fsm.CopiesVersion {
+	if time.Since(r.lastRelief) < lookInterval {
 		return false
 	}
 

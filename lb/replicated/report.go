@@ -1,7 +1,6 @@
 package replicated
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -21,13 +20,13 @@ const maxMirrored = 16
 type report struct {
 	Holder   fsm.Holder
 	Beats    map[lb.OriginID]beat
-	Suspects map[lb.OriginID]string     // the texts of Verdicts; all that peers up to 0.6.0 send and read
+	Suspects map[lb.OriginID]string     // the texts of Verdicts; a leader of 0.7.0 skips a verdict without one
 	Verdicts map[lb.OriginID]lb.Verdict `json:",omitempty"`
 	// Publishing lists the generations with a local publisher, during a [publisherAudit].
 	Publishing []uint64 `json:",omitempty"`
-	// Brief asks for a reply without heartbeats. An older leader sends them anyway.
+	// Brief asks for a reply without heartbeats.
 	Brief bool `json:",omitempty"`
-	// Measures means that the peer understands usageKey.
+	// Measures means that the peer sends load reports, so usageKey may ask for a whole one.
 	Measures bool `json:",omitempty"`
 }
 
@@ -122,8 +121,8 @@ func (l *leader) handleReport(r report) reportReply {
 		l.detector.tracker.Beat(id, time.Now().Add(-b.Ago))
 	}
 
-	for id, reason := range r.Suspects {
-		l.detector.suspect(id, cmp.Or(r.Verdicts[id], lb.DecodeVerdict(reason)))
+	for id, verdict := range r.Verdicts {
+		l.detector.suspect(id, verdict)
 	}
 
 	beats := make(reportReply)

@@ -98,10 +98,6 @@ func (st *seating) allowedLocked(o *lb.Origin) int {
 		return grant.Seats
 	}
 
-	if errors.Is(st.failure, group.ErrTooOld) {
-		return fsm.Unlimited
-	}
-
 	if isKnown {
 		return grant.Alone
 	}

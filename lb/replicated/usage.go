@@ -70,7 +70,7 @@ func (u *usageReporter) makeReport(whole bool) (load.Report, bool) {
 
 func (u *usageReporter) finishReport(_ context.Context, o group.Outcome[load.Report, usageReply]) {
 	u.quietUntil = time.Time{}
-	if o.Err != nil { // the leader may have changed, or run an older release
+	if o.Err != nil { // the leader may have changed
 		return
 	}
 

@@ -46,9 +46,8 @@ func (s *site) Propose(_ context.Context, commands ...fsm.Command) ([]fsm.Result
 	return results, nil
 }
 
-func (*site) Now() time.Time       { return time.Now() }
-func (*site) Decisive() error      { return nil }
-func (*site) CommonVersion() uint8 { return fsm.BatchVersion }
+func (*site) Now() time.Time  { return time.Now() }
+func (*site) Decisive() error { return nil }
 
 // flushed returns an empty log at the same address.
 func (s *site) flushed() *site { return newSite(s.config.Backend, s.config.Address) }

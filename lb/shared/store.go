@@ -27,7 +27,6 @@ type Log interface {
 	Propose(ctx context.Context, commands ...fsm.Command) ([]fsm.Result, error)
 	Now() time.Time
 	Decisive() error
-	CommonVersion() uint8
 }
 
 // Backend is the kind of a log.

@@ -33,30 +33,7 @@ func undecided(cause error) error {
 }
 
 // AllReadTables implements [lb.Store].
-func (s *Store) AllReadTables() error {
-	log := s.log.Load()
-	if log == nil {
-		return errStarting
-	}
-	if (*log).CommonVersion() >= fsm.TablesVersion {
-		return nil
-	}
-
-	if err := (*log).Decisive(); err != nil { // the members' versions are then unknown
-		return undecided(err)
-	}
-
-	return lb.ErrOlderPeers
-}
-
-// mayWrite returns nil if an item in the log would stop no member that can follow the log now.
-func (s *Store) mayWrite(logged logState) error {
-	if logged.tables.Len() > 0 {
-		return nil
-	}
-
-	return s.AllReadTables()
-}
+func (*Store) AllReadTables() error { return nil }
 
 // joinedLog returns the log, once all items of this peer are known to belong to its fleet.
 func (s *Store) joinedLog(ctx context.Context) (Log, error) {
@@ -86,11 +63,6 @@ func (s *Store) WriteItems(ctx context.Context, writes ...lb.ItemWrite) error {
 	}
 
 	known, logged := s.both()
-	err = s.mayWrite(logged)
-	if err != nil {
-		return err
-	}
-
 	now := log.Now()
 	write, err := planWrite(known, now, writes)
 	if err != nil {
@@ -157,7 +129,7 @@ func (s *Store) offer(ctx context.Context, log Log) error {
 
 	// The identity comes first, so that a peer which joins in the meantime recognises its fleet.
 	var identity, others []fsm.Command
-	if s.config.Schema.restrictsAccess(known) && len(homesOf(known)) == 0 { // an older release wrote them
+	if s.config.Schema.restrictsAccess(known) && len(homesOf(known)) == 0 { // an older release has stored them
 		identity = append(identity, fsm.MergeItem(s.newHome(logged, known, log.Now())))
 	}
 	for item := range logged.tables.Missing(known) {
@@ -166,10 +138,6 @@ func (s *Store) offer(ctx context.Context, log Log) error {
 		} else {
 			others = append(others, fsm.MergeItem(item))
 		}
-	}
-
-	if err := s.mayWrite(logged); err != nil {
-		return err
 	}
 
 	return proposeAll(ctx, log, append(identity, others...))

@@ -18,7 +18,7 @@ func itemsAreComparedAndSet(t *testing.T, balancer subject) {
 	}
 	b := owner.Store()
 
-	waittest.Eventually(t, "all members read tables", func() bool { return b.AllReadTables() == nil })
+	waittest.Eventually(t, "a leader", func() bool { return balancer.Decisive() == nil })
 	before := b.Tables()
 	keys := b.WatchTable("keys")
 	others := b.WatchTable("others")
