@@ -271,7 +271,7 @@ func TestHelpIsGroupedAndComplete(t *testing.T) {
 	}
 	for _, s := range config.Settings[config.Config]() {
 		isListed := strings.Contains(help, "--"+s.Flag) && strings.Contains(help, s.Env)
-		if !isListed && !s.Hidden {
+		if !isListed {
 			t.Errorf("the help lacks %s %s", s.Flag, s.Env)
 		}
 	}

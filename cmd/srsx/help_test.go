@@ -133,13 +133,3 @@ func TestHelpLeadsToTheRightCommand(t *testing.T) {
 		t.Error("a command has no heading")
 	}
 }
-
-func TestAFlagWithoutEffectIsNotOffered(t *testing.T) {
-	t.Parallel()
-
-	for _, line := range []string{"agent -h", "__complete -- agent -no", "agent -no-kernel"} {
-		if _, out, errs := runLine(t.Context(), nil, strings.Fields(line)...); out+errs == "" || strings.Contains(out+errs, "no-kernel-tls") {
-			t.Errorf("srsx %s prints %s%s", line, out, errs)
-		}
-	}
-}

@@ -2,7 +2,6 @@ package admin
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"strings"
@@ -34,7 +33,7 @@ func (a *capacityAPI) get(r *http.Request) (object, error) {
 	defer cancel()
 	capacity, err := a.loads.Capacity(ctx)
 	if err != nil {
-		return nil, leaderError("capacity", err)
+		return nil, fmt.Errorf("capacity: %w", err)
 	}
 	return jsonapi.WithData(capacity), nil
 }
@@ -59,7 +58,7 @@ func (a *capacityAPI) answerPlan(r *http.Request, plan func(context.Context, int
 	defer cancel()
 	planned, err := plan(ctx, maxMoves)
 	if err != nil {
-		return nil, leaderError("rebalance", err)
+		return nil, fmt.Errorf("rebalance: %w", err)
 	}
 	jsonapi.AuditDetail(r, "moves", len(planned.Moves))
 	a.addNames(planned.Moves)
@@ -82,7 +81,7 @@ func (a *capacityAPI) answerProgress(r *http.Request, ask func(context.Context) 
 	defer cancel()
 	progress, err := ask(ctx)
 	if err != nil {
-		return nil, leaderError("rebalance", err)
+		return nil, fmt.Errorf("rebalance: %w", err)
 	}
 	a.addNames(progress.Skips)
 	return jsonapi.WithData(progress), nil
@@ -97,13 +96,6 @@ func (a *capacityAPI) addNames(moves []lb.PlannedMove) {
 		m.FromName = nameOf(m.From)
 		m.ToName = nameOf(m.To)
 	}
-}
-
-func leaderError(subject string, err error) error {
-	if errors.Is(err, lb.ErrOlderPeers) {
-		return jsonapi.Refuse(http.StatusConflict, fmt.Sprintf("%s: %v; upgrade the peers first", subject, err))
-	}
-	return fmt.Errorf("%s: %w", subject, err)
 }
 
 // NewPoolCollector returns the metrics of the pools. A figure that is unknown has no series, so that an

@@ -44,7 +44,6 @@ func (a *drainsAPI) plan(r *http.Request, id lb.OriginID) (object, error) {
 	if err != nil {
 		return nil, fmt.Errorf("origin %q: %w", id, err)
 	}
-	warnOfOlderPeers(r, a.balancer, "a drain moves no stream")
 	streams := a.viewShifts(r.Context(), id, shifts)
 	takers := make(map[lb.OriginID]int)
 	for _, s := range streams {

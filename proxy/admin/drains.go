@@ -34,7 +34,6 @@ func (a *drainsAPI) operations() []operation {
 
 // The state has no mark for a drain that moves only movable streams, and needs none: a stream with a
 // client that cannot move stays until the deadline, so that drain has a deadline that never comes.
-// Peers of older releases then do the same.
 const (
 	century       = 100 * 365 * 24 * time.Hour // the API shows no later deadline
 	neverDeadline = 2 * century
@@ -91,14 +90,13 @@ func (a *drainsAPI) start(r *http.Request, id lb.OriginID) error {
 		jsonapi.AuditDetail(r, "only_movable", true)
 	}
 	var fixed peers.Clients
-	if until.IsZero() && a.balancer.CanMove() == nil { // before the drain ends their sessions
+	if until.IsZero() { // before the drain ends their sessions
 		fixed, _ = a.peers.FixedClients(r.Context(), id, nil, 1)
 	}
 	err = a.balancer.Evacuate(r.Context(), id, until)
 	if err != nil {
 		return err
 	}
-	warnOfOlderPeers(r, a.balancer, "the origin keeps its streams")
 	if fixed.Total > 0 {
 		jsonapi.Warn(r, fmt.Sprintf("clients that cannot move, and are cut when their stream moves: %d", fixed.Total))
 	}
@@ -137,13 +135,6 @@ func (a *drainsAPI) viewClients(clients peers.Clients, silent []string) object {
 		client.OriginName = nameOf(client.Origin)
 	}
 	return object{"total": clients.Total, "clients": clients.Listed, "silent": silent}
-}
-
-// warnOfOlderPeers adds what a request does instead while streams cannot move.
-func warnOfOlderPeers(r *http.Request, balancer lb.Balancer, effect string) {
-	if err := balancer.CanMove(); err != nil {
-		jsonapi.Warn(r, err.Error()+": "+effect)
-	}
 }
 
 // idleOn returns the found streams of an origin that have no publisher. A drain gives them up.

@@ -156,10 +156,7 @@ func (a edgesAPI) findUpstream(r *http.Request, added *AddedEdge) {
 	ctx, cancel := context.WithTimeout(r.Context(), time.Second)
 	defer cancel()
 
-	replies, gaps := callAsUpstream.Collect(ctx, a.group.All(), group.Nothing{})
-	if len(gaps.TooOld) > 0 {
-		jsonapi.Warn(r, "the edge cannot use these peers until you upgrade them: "+strings.Join(gaps.TooOld, ", "))
-	}
+	replies, _ := callAsUpstream.Collect(ctx, a.group.All(), group.Nothing{})
 	if !slices.ContainsFunc(replies, func(p group.Reply[Upstream]) bool { return p.Answer.Redirects }) {
 		jsonapi.Warn(r, "no peer has -redirect, so only the player page and /locate.json send viewers to the edge")
 	}

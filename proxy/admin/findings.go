@@ -176,11 +176,6 @@ func (a *doctorAPI) moveFindings(origins []lb.OriginStatus) (findings []doctor.F
 			})
 		}
 	}
-	if err := a.balancer.CanMove(); errors.Is(err, lb.ErrOlderPeers) {
-		findings = append(findings, doctor.Finding{
-			Check: "moves", Level: doctor.Warn, What: err.Error() + ": a drain moves no stream, and rules make no copies", Do: "upgrade all peers",
-		})
-	}
 	return findings
 }
 

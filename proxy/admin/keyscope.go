@@ -89,7 +89,7 @@ func readPrefix(r *http.Request, text string) string {
 	return prefix
 }
 
-// warnOfIgnoredFilters does not refuse them, because the clients of earlier releases send empty ones.
+// warnOfIgnoredFilters does not refuse them, because programs send empty ones.
 func warnOfIgnoredFilters(r *http.Request) {
 	const maxWarnings = 8
 	filters := []string{"stream", "prefix", "note"}

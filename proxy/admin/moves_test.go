@@ -111,13 +111,3 @@ func TestPlanNamesAnEdgesPullOnceAndOnlyIfItCannotFollow(t *testing.T) {
 		}
 	}
 }
-
-type besideOlderPeers struct{ lb.Balancer }
-
-func (besideOlderPeers) CanMove() error { return lb.ErrOlderPeers }
-
-func TestDrainWarnsOfOlderPeers(t *testing.T) {
-	a := start(t, func(c *admin.Config) { c.Balancer = besideOlderPeers{c.Balancer} })
-	a.addStatic(t, "a", "10.0.0.5")
-	a.awaitAnswer(t, "PUT", "/api/v1/origins/a/drain", "{}", "older release: the origin keeps its streams")
-}

@@ -81,9 +81,6 @@ const (
 	DownForSilence = "silent_port"
 )
 
-// DownCodeOf returns the code for the why_down of an older peer, which sends no down_code.
-func DownCodeOf(whyDown string) string { return downCode(lb.DecodeVerdict(whyDown)) }
-
 func downCode(why lb.Verdict) string {
 	if why.Has(lb.FaultSilentPort) {
 		return DownForSilence

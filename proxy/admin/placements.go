@@ -44,7 +44,7 @@ func (a *placementsAPI) list(r *http.Request, part jsonapi.Page) (object, error)
 	if err != nil {
 		return nil, err
 	}
-	prefix := lb.EscapePrefix(r.URL.Query().Get("prefix")) // the form that all releases match
+	prefix := lb.EscapePrefix(r.URL.Query().Get("prefix")) // the form that the peers match
 	listed, total := a.balancer.List(lb.ListQuery{Prefix: prefix, Origin: origin, Start: part.Start, Count: part.Count})
 	views := a.viewPlacements(r.Context(), prefix, listed)
 	return jsonapi.WithData(a.state.withFreshness(object{"total": total, "placements": views})), nil

@@ -1,7 +1,6 @@
 package admin_test
 
 import (
-	"bytes"
 	"fmt"
 	"iter"
 	"strings"
@@ -85,10 +84,7 @@ func TestPageCostsOnlyWhatItReturns(t *testing.T) {
 		balancer.Balancer, table.Router = c.Balancer, routing.New(c.Balancer, routing.Config{})
 		c.Balancer = &balancer
 		c.Sessions = &table
-		// An older peer ignores the list of streams and counts by the prefix.
-		c.Group = grouptest.With(c.Node, map[string]grouptest.Peer{"old": func(query []byte) ([]byte, error) {
-			return peerWith("old", table.Router)(bytes.Replace(query, []byte(`"streams"`), []byte(`"unknown"`), 1))
-		}})
+		c.Group = grouptest.With(c.Node, map[string]grouptest.Peer{"other": peerWith("other", table.Router)})
 	})
 	a.register(heartbeat("v", "1", "10.0.0.5", "1935"), "10.0.0.5")
 	const streams = 1100

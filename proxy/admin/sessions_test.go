@@ -26,7 +26,7 @@ func TestTrafficHistoryIsBoundedAndSummed(t *testing.T) {
 		router = routing.New(c.Balancer, routing.Config{})
 		c.Sessions = router
 		c.Group = grouptest.With(c.Node, map[string]grouptest.Peer{
-			"young": grouptest.Saying(`{"rates":[{"in":7,"out":7}]}`), "old release": grouptest.Saying(`{}`),
+			"young": grouptest.Saying(`{"rates":[{"in":7,"out":7}]}`), "no rates": grouptest.Saying(`{}`),
 		})
 	})
 	var session sessions.Entry

@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"errors"
 	"fmt"
 	"time"
 
@@ -80,8 +79,6 @@ func (v *views) cannotMove(p lb.Placement, u peers.Usage) string {
 	switch {
 	case p.Found():
 		return "it came to its origin without srsx"
-	case u.Sessions > 0 && errors.Is(v.balancer.CanMove(), lb.ErrOlderPeers):
-		return "its clients must reconnect while a peer runs an older release"
 	case u.FixedPublisher != "":
 		return "its " + u.FixedPublisher + " publisher must reconnect"
 	case u.FixedPlayers > 0:
@@ -192,7 +189,7 @@ func (v *views) event(e lb.Event) eventView {
 	}
 	p, _, _ := v.balancer.Lookup(e.Stream)
 	if e.Kind == lb.StreamMoved && p.Found() && p.Generation == e.Generation {
-		view.Reason = "found at the origin" // the command that older peers can read has no reason of its own
+		view.Reason = "found at the origin" // the command in the log has no reason of its own
 	}
 	return view
 }

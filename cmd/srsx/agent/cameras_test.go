@@ -166,14 +166,3 @@ func TestChannelAddCallsNoSlowCameraBroken(t *testing.T) {
 	_, out, errs := agenttest.Run("channel", "add", "-addr", peer.URL, "cams/door", "rtsp://camera/a")
 	requireTexts(t, "add", out+errs, "is still connecting", "has no media yet")
 }
-
-func TestChannelAddNamesAPeerThatIsTooOld(t *testing.T) {
-	t.Parallel()
-	old := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		http.Error(w, `{"code":405,"error":"no such method here: GET"}`, http.StatusMethodNotAllowed)
-	}))
-	defer old.Close()
-
-	code, _, errs := agenttest.Run("channel", "add", "-addr", old.URL, "cams/door", "in/a")
-	agenttest.RequireOneLine(t, "add", code, command.ExitFailed, errs, "the peer is too old")
-}

@@ -58,8 +58,8 @@ func openVenueWithBadLine(t *testing.T, answer func(http.ResponseWriter)) (v *ve
 func TestGuestIsCheckedAgainIfUpstreamHadNotNamedItsShow(t *testing.T) {
 	t.Parallel()
 
-	v, isBad, _ := openVenueWithBadLine(t, func(w http.ResponseWriter) { w.WriteHeader(http.StatusNotFound) }) // as from an older release
-	v.proxy = v.front                                                                                          // the edge then knows that the stream is on air, and nothing else
+	v, isBad, _ := openVenueWithBadLine(t, func(w http.ResponseWriter) { w.WriteHeader(http.StatusNotFound) })
+	v.proxy = v.front // the edge then knows that the stream is on air, and nothing else
 	v.beginShow(v.encoderKey)
 
 	isBad.Store(true)

@@ -121,7 +121,7 @@ func (a *agent) drainAfterHandover(ctx context.Context, next *handover.Successor
 	next.Answer = a.peers.Answer
 	a.admin.Monitor().Forward(next.SendReadings)
 	a.tasks.Go(func() error {
-		// A successor asks for one channel after the other. One of an older release never does.
+		// A successor asks for one channel after the other. Those that it leaves must not run here for ever.
 		channelTimeout := 30*time.Second + time.Duration(len(a.channels.Running()))*time.Second/4
 		overdue := time.AfterFunc(channelTimeout, a.channels.Close)
 		next.Run(ctx, a.router)

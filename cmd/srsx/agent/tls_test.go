@@ -50,12 +50,11 @@ func TestViewerResumesAtAnotherPeerOfTheCluster(t *testing.T) {
 }
 
 // Without TLS, long bodies go from a file or a pipe straight to the socket. With TLS they must not.
-// -no-kernel-tls has no effect, but old command lines have it.
 func TestLongSegmentsArriveOverHTTPS(t *testing.T) {
 	t.Parallel()
 	segment := make([]byte, 1_500_001)
 	_, _ = rand.Read(segment)
-	for _, flags := range []string{"-edge-cache off", "-edge-cache 64MB", "-edge-cache 64MB -no-kernel-tls"} {
+	for _, flags := range []string{"-edge-cache off", "-edge-cache 64MB"} {
 		e := startTLSPeer(t, strings.Fields(flags)...)
 		e.StartOrigin(t, origintest.Config{Script: origintest.Script{HTTP: func(w http.ResponseWriter, r *http.Request) bool {
 			if !strings.HasPrefix(r.URL.Path, "/live/cam-") {

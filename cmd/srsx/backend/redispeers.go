@@ -24,7 +24,7 @@ func redisPeerTables() []lb.Table {
 }
 
 // AddRedisPeers adds the members of a log to a copy of its state. A state without items gets none, because
-// the oldest releases cannot read any.
+// those members have no key or rule that a change could revoke.
 func AddRedisPeers(ctx context.Context, log *redislog.Log, state *fsm.State) error {
 	if state.Tables().Len() == 0 {
 		return nil

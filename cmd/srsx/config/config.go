@@ -146,15 +146,14 @@ type Config struct {
 	RedisKeyPrefix string `flag:"redis-key-prefix" env:"PROXY_REDIS_KEY_PREFIX" help:"put before all Redis keys, with a colon, so that several fleets can share a database"`
 	RedisURL       string `flag:"redis-url" env:"PROXY_REDIS_URL" as:"secret" help:"replaces the other Redis settings: redis://[user:password@]host:port[/db], rediss:// for TLS, ?master=NAME for Sentinel, ?cluster=true for Redis Cluster"`
 
-	Certs       []string `flag:"cert" env:"PROXY_CERT" as:"files" help:"certificate chains (PEM) for clients, chosen by SNI; adds TLS to the ports of -rtmp, -http, -api, -rtsp and -system-api"`
-	CertKeys    []string `flag:"cert-key" env:"PROXY_CERT_KEY" as:"files" help:"keys (PEM) for -cert, in the same order (default: in the same files)"`
-	TLSOnly     []string `flag:"tls-only" env:"PROXY_TLS_ONLY" as:"tcp-flags system-api" help:"listeners that refuse clients without TLS: any of rtmp, http, api, rtsp and system-api"`
-	HTTP2       bool     `flag:"http2" env:"PROXY_HTTP2" default:"false" help:"offer HTTP/2 to TLS clients of -http, so that a page can have more than six players; costs more CPU time"`
-	NoKernelTLS bool     `flag:"no-kernel-tls" env:"PROXY_NO_KERNEL_TLS" default:"false" hidden:"true" help:"has no effect; accepted for earlier releases, which let the kernel encrypt"`
-	ACME        []string `flag:"acme" env:"PROXY_ACME" as:"domains" help:"domains to get certificates for by ACME; the CA must reach -http at port 80, or a TLS listener at 443"`
-	ACMEURL     string   `flag:"acme-url" env:"PROXY_ACME_URL" as:"https" help:"ACME directory URL of the CA (default: Let's Encrypt)"`
-	ACMEEmail   string   `flag:"acme-email" env:"PROXY_ACME_EMAIL" help:"contact address for the CA"`
-	ACMEDir     string   `flag:"acme-dir" env:"PROXY_ACME_DIR" help:"directory for ACME data; peers with the same domains must share it (default: acme in -data-dir)"`
+	Certs     []string `flag:"cert" env:"PROXY_CERT" as:"files" help:"certificate chains (PEM) for clients, chosen by SNI; adds TLS to the ports of -rtmp, -http, -api, -rtsp and -system-api"`
+	CertKeys  []string `flag:"cert-key" env:"PROXY_CERT_KEY" as:"files" help:"keys (PEM) for -cert, in the same order (default: in the same files)"`
+	TLSOnly   []string `flag:"tls-only" env:"PROXY_TLS_ONLY" as:"tcp-flags system-api" help:"listeners that refuse clients without TLS: any of rtmp, http, api, rtsp and system-api"`
+	HTTP2     bool     `flag:"http2" env:"PROXY_HTTP2" default:"false" help:"offer HTTP/2 to TLS clients of -http, so that a page can have more than six players; costs more CPU time"`
+	ACME      []string `flag:"acme" env:"PROXY_ACME" as:"domains" help:"domains to get certificates for by ACME; the CA must reach -http at port 80, or a TLS listener at 443"`
+	ACMEURL   string   `flag:"acme-url" env:"PROXY_ACME_URL" as:"https" help:"ACME directory URL of the CA (default: Let's Encrypt)"`
+	ACMEEmail string   `flag:"acme-email" env:"PROXY_ACME_EMAIL" help:"contact address for the CA"`
+	ACMEDir   string   `flag:"acme-dir" env:"PROXY_ACME_DIR" help:"directory for ACME data; peers with the same domains must share it (default: acme in -data-dir)"`
 
 	// More than 7 voters would make commits slower and no safer.
 	BootstrapExpect int      `flag:"bootstrap-expect" env:"PROXY_BOOTSTRAP_EXPECT" default:"0" as:"range 0 7" help:"bootstrap the cluster once this many peers have met; 1: alone"`

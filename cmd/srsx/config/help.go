@@ -38,10 +38,6 @@ func Topics() []Topic {
 	topics[0].Settings = make([]Setting, len(mostUsed))
 	current := 0
 	for _, s := range Settings[Config]() {
-		if s.Hidden {
-			continue
-		}
-
 		startsHere := func(start [2]string) bool { return slices.Contains(strings.Fields(start[1]), s.name()) }
 		if i := slices.IndexFunc(starts, startsHere); i >= 0 {
 			current = i

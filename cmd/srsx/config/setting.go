@@ -18,7 +18,6 @@ type Setting struct {
 	Default string // tag "default"
 	Help    string // tag "help"
 	Reloads bool   // tag "reload": the agent applies a change on SIGHUP
-	Hidden  bool   // tag "hidden": a switch without effect, which old command lines may still have
 	syntax         // tag "as", else the field's type; see syntaxOf
 
 	field reflect.StructField
@@ -53,7 +52,7 @@ func readSettings(t reflect.Type) []Setting {
 		as := syntaxOf(cmp.Or(tag("as"), field.Type.String()))
 		settings = append(settings, Setting{
 			Flag: tag("flag"), Env: tag("env"), Default: tag("default"), Help: tag("help") + as.hint,
-			Reloads: tag("reload") == "true", Hidden: tag("hidden") == "true", syntax: as, field: field,
+			Reloads: tag("reload") == "true", syntax: as, field: field,
 		})
 	}
 	return settings
@@ -70,7 +69,7 @@ func Flags(settings []Setting) []cli.Flag {
 		switch {
 		case s.Flag == "":
 		case s.field.Type.Kind() == reflect.Bool:
-			flags = append(flags, &cli.BoolFlag{Name: s.Flag, Usage: help, Hidden: s.Hidden})
+			flags = append(flags, &cli.BoolFlag{Name: s.Flag, Usage: help})
 		case s.repeatable:
 			flags = append(flags, &cli.StringSliceFlag{Name: s.Flag, Usage: help})
 		default:

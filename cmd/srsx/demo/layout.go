@@ -73,7 +73,7 @@ func newLayout(ctx context.Context, args *cli.Context) (*layout, error) {
 	firstFlags := []string{"-role", "both"} // it makes RTSP, which the origins lack
 	for _, l := range firstListeners() {
 		port := args.Int(l.flag)
-		if !lb.IsStandard.Includes(l.flag) && l.host == "" && !args.IsSet(l.flag) { // a script for an earlier release names no other
+		if !lb.IsStandard.Includes(l.flag) && l.host == "" && !args.IsSet(l.flag) { // a script may name only the standard ports
 			for last := port + maxDemos; port < last && checkFree(ctx, ":"+strconv.Itoa(port)) != nil; {
 				port++
 			}

@@ -90,7 +90,7 @@ func (b remoteBalancer) Origin(id lb.OriginID) (lb.OriginStatus, bool) {
 }
 
 func (b remoteBalancer) Suspect(id lb.OriginID, reason error) {
-	b.successor.reports.add(report{Kind: suspected, Origin: id, Cause: reason.Error(), Verdict: lb.VerdictOf(reason)})
+	b.successor.reports.add(report{Kind: suspected, Origin: id, Verdict: lb.VerdictOf(reason)})
 }
 
 func (b remoteBalancer) FeedStarted(l lb.Lease, id lb.OriginID) {

@@ -39,7 +39,7 @@ func (c *calls[T]) deliver(id uint64, response T) {
 }
 
 // Ask sends a question to [Successor.Answer] of the old process. It fails if that has exited, or
-// if ctx ends first. An older release never responds.
+// if ctx ends first.
 func (p *Predecessor) Ask(ctx context.Context, question []byte) ([]byte, error) {
 	select {
 	case <-p.began:

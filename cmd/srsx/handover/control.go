@@ -81,7 +81,7 @@ type acquireRequest struct {
 	Want lb.Want       `json:"want"`
 	Wait time.Duration `json:"wait"`
 
-	// Show, if set, asks instead whether an encoder may still send that show. An older release ignores it, and replies with a lease.
+	// Show, if set, asks instead whether an encoder may still send that show.
 	Show *show.ID `json:"show,omitempty"`
 }
 

@@ -62,7 +62,7 @@ type report struct {
 	Origin  lb.OriginID `json:"origin"`
 	Lease   lb.Lease    `json:"lease,omitzero"`
 	Cause   string      `json:"cause,omitempty"`
-	Verdict lb.Verdict  `json:"verdict,omitzero"` // 0.6.0 has only Cause
+	Verdict lb.Verdict  `json:"verdict,omitzero"` // of a suspicion
 }
 
 func (r *report) apply(router *routing.Router) {
@@ -70,7 +70,7 @@ func (r *report) apply(router *routing.Router) {
 	case r.Kind == publisherLost:
 		router.StartGrace(r.Lease)
 	case r.Kind == suspected:
-		balancer.Suspect(r.Origin, cmp.Or(r.Verdict, lb.DecodeVerdict(r.Cause)))
+		balancer.Suspect(r.Origin, r.Verdict)
 	case r.Kind == feedStarted:
 		balancer.FeedStarted(r.Lease, r.Origin)
 	case r.Kind != feedEnded: // from a newer release

@@ -2,9 +2,7 @@ package operator
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"net/http"
 	"strconv"
 
 	"github.com/urfave/cli/v2"
@@ -33,7 +31,7 @@ func showCapacity(ctx context.Context, c call) error {
 	}
 	l, err := c.fetch(ctx, capacityPath, key)
 	if err != nil {
-		return orOlderRelease(err)
+		return err
 	}
 	isUnknown := false
 	for _, r := range l.rows {
@@ -51,14 +49,6 @@ func showCapacity(ctx context.Context, c call) error {
 		noteEdges(ctx, c)
 	}
 
-	return err
-}
-
-// orOlderRelease explains why a peer does not know a path.
-func orOlderRelease(err error) error {
-	if hasStatus(err, http.StatusNotFound) {
-		return errors.New("the peer runs an older release, which does not measure loads")
-	}
 	return err
 }
 

@@ -34,7 +34,7 @@ func addChannel(ctx context.Context, c call, _ string) error {
 
 	added, warnings, err := c.api.AddChannel(ctx, c.Args().First(), request)
 	if err != nil {
-		return explainOldPeer(err)
+		return err
 	}
 	c.warnOf(warnings)
 
@@ -147,14 +147,5 @@ func describeTry(channel client.Channel) (lines []string) {
 }
 
 func removeChannel(ctx context.Context, c call, path string) error {
-	return explainOldPeer(c.send(ctx, http.MethodDelete, path, nil))
-}
-
-// explainOldPeer replaces the refusal of a release that can only show a channel. err may be nil.
-func explainOldPeer(err error) error {
-	if !hasStatus(err, http.StatusMethodNotAllowed) {
-		return err
-	}
-
-	return errors.New("the peer is too old to add or remove a channel; upgrade it, or edit the section channels of its configuration")
+	return c.send(ctx, http.MethodDelete, path, nil)
 }

@@ -21,7 +21,7 @@ func (l *clientList) lines(label string) (lines []string) {
 		lines = append(lines, fmt.Sprintf("%s: %d more; see -format json", label, more))
 	}
 	for _, peer := range l.Silent {
-		lines = append(lines, "the clients of "+peer+" are not known: it did not answer, or runs an older release")
+		lines = append(lines, "the clients of "+peer+" are not known: it did not answer")
 	}
 	return lines
 }

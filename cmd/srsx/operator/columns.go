@@ -108,8 +108,7 @@ func (c call) originNames(ctx context.Context) originNames {
 	return names
 }
 
-// nameOfOrigin does not use the field "name", which older peers lack.
-func nameOfOrigin(o row) string { return cmp.Or(o.text("device_id"), o.text("id")) }
+func nameOfOrigin(o row) string { return o.text("name") }
 
 // column shows the origin whose id is in a field.
 func (n originNames) column(key string) column {

@@ -34,7 +34,6 @@ func runDoctor(ctx context.Context, c call) error {
 	}
 	err := c.api.Get(ctx, doctorPath, &response)
 	if err == nil {
-		doctor.AddCodes(response.Findings)
 		if command.WantsShort(c.Context) { // the other formats have it in a finding
 			i := slices.IndexFunc(response.Findings, func(f doctor.Finding) bool { return f.Code == doctor.Origins })
 			if i >= 0 && response.Heartbeat != "" {

@@ -2,7 +2,6 @@ package operator
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"time"
@@ -50,10 +49,10 @@ func drainOrigin(ctx context.Context, c call) error {
 		effect = "take no new streams; end the others at the deadline"
 	}
 	if c.Bool("only-movable") {
-		body["only_movable"] = true
-		if err := c.checkOnlyMovable(ctx); err != nil {
-			return err
+		if c.Bool("keep") || c.IsSet("deadline") {
+			return command.UsageErrorf("-only-movable works with neither -keep nor -deadline")
 		}
+		body["only_movable"] = true
 	}
 	if c.IsSet("deadline") {
 		body["deadline"] = c.Duration("deadline").String()
@@ -65,37 +64,17 @@ func drainOrigin(ctx context.Context, c call) error {
 	if err := c.send(ctx, "PUT", c.originPath()+"/drain", body); err != nil {
 		return err
 	}
-	var origin drainState
-	err := c.api.Get(ctx, c.originPath(), &origin)
-	if err == nil && origin.Moving == nil && !c.Bool("keep") {
-		c.note("srsx: warning: the peer runs an older release: the origin keeps its streams")
-	}
 	if !c.Bool("wait") {
 		c.tell("the drain has begun; srsx origin list shows how many streams are left")
 		return nil
 	}
 	progress := drainProgress{call: c, started: started, left: -1, told: make(map[string]bool)}
-	err = c.await(ctx, progress.step) // the drain continues if this command exits
+	err := c.await(ctx, progress.step) // the drain continues if this command exits
 	if err != nil {
 		progress.printUnfinished(ctx)
 		return err
 	}
 	progress.printFinished(ctx)
-	return nil
-}
-
-// checkOnlyMovable refuses -only-movable where it would not spare the clients.
-func (c call) checkOnlyMovable(ctx context.Context) error {
-	if c.Bool("keep") || c.IsSet("deadline") {
-		return command.UsageErrorf("-only-movable works with neither -keep nor -deadline")
-	}
-	var origin drainState
-	if err := c.api.Get(ctx, c.originPath(), &origin); err != nil {
-		return err
-	}
-	if origin.OnlyMovable == nil {
-		return errors.New("the peer runs an older release, which does not support -only-movable")
-	}
 	return nil
 }
 
@@ -122,8 +101,7 @@ func (c call) await(ctx context.Context, step func(context.Context) (pending str
 type drainState struct {
 	State          string
 	Streams, Found int
-	Moving         *bool      // nil from an older peer
-	OnlyMovable    *bool      `json:"only_movable"` // nil from an older peer
+	Moving         bool
 	DrainUntil     *time.Time `json:"drain_until"`
 }
 
@@ -172,9 +150,6 @@ func awaitOrigin(ctx context.Context, c call) (hasWaited bool, _ error) {
 		var check originCheck
 		err := c.api.Get(ctx, c.originPath()+"/check", &check)
 
-		if hasStatus(err, http.StatusMethodNotAllowed) {
-			return "", errors.New("the peer runs an older release, which does not support -wait")
-		}
 		if hasStatus(err, http.StatusConflict) && time.Since(began) < replacementTime {
 			return err.Error(), nil
 		}

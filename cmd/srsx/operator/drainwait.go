@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"time"
 
 	"srsx/cmd/srsx/command"
@@ -32,7 +31,7 @@ func (p *drainProgress) step(ctx context.Context) (pending string, err error) {
 	if origin.State == "up" {
 		return "", errors.New("the drain was cancelled: the origin takes new streams again")
 	}
-	moving := origin.Moving != nil && *origin.Moving
+	moving := origin.Moving
 	left := origin.Streams - origin.Found
 	var check originCheck
 	// No deadline ends a found stream, so it counts only until then.
@@ -65,7 +64,7 @@ func (p *drainProgress) step(ctx context.Context) (pending string, err error) {
 // stallTime without progress makes -wait ask for the reasons.
 const stallTime = 2 * time.Second
 
-// print prints the number of streams. cut is nil before the end, and from an older peer.
+// print prints the number of streams. cut is nil before the end, and if the cuts are not known.
 func (p *drainProgress) print(cut *clientList) {
 	line := plural(p.left, "stream") + " left"
 	if p.until != nil && p.left > 0 {
@@ -132,9 +131,6 @@ func (p *drainProgress) awaitCuts(ctx context.Context) *clientList {
 	giveUp := time.Now().Add(settleTime)
 	for {
 		cut, err := p.fetchCuts(ctx)
-		if hasStatus(err, http.StatusMethodNotAllowed) {
-			err = errors.New("the peer runs an older release")
-		}
 		if err != nil {
 			p.note("srsx: warning: it is not known whether clients were cut: %v", err)
 			return nil

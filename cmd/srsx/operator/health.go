@@ -3,7 +3,6 @@ package operator
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"strconv"
@@ -28,9 +27,6 @@ func (b builder) healthCommand() *cli.Command {
 // getHealth decodes the data of a response about health, and prints it with -format json.
 func (c call) getHealth(ctx context.Context, path string, into any) error {
 	body, err := c.ask(ctx, http.MethodGet, path, nil, into)
-	if refused, ok := errors.AsType[*client.CallError](err); ok && refused.Text == "no such path" {
-		return errors.New("this peer runs an older release, which does not measure the health of streams")
-	}
 	if err != nil {
 		return err
 	}
@@ -116,9 +112,6 @@ func audience(s quality.Summary) string {
 func (c call) noteGaps(gaps quality.Gaps) {
 	if len(gaps.Silent) > 0 {
 		c.note("the answer is incomplete: %s did not answer", strings.Join(gaps.Silent, ", "))
-	}
-	if len(gaps.Outdated) > 0 {
-		c.note("the answer is incomplete: an older release at %s measures nothing", strings.Join(gaps.Outdated, ", "))
 	}
 }
 

@@ -6,7 +6,6 @@ import (
 	"math"
 	"net/http"
 	"net/url"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -105,9 +104,6 @@ func listKeys(ctx context.Context, c call) error {
 	l, err := c.fetch(ctx, c.withQuery(keysPath, "stream", "prefix", "note", "start", "count", "consistent"), "keys")
 	if err != nil {
 		return err
-	}
-	if c.IsSet("note") && slices.ContainsFunc(l.rows, func(r row) bool { return r["note"] != c.String("note") }) {
-		return client.ErrNoteIgnored
 	}
 	c.noteWarnings(l.body)
 

@@ -21,7 +21,7 @@ func (b builder) locateCommand() *cli.Command {
 func explainEdges(ctx context.Context, c call, path string) error {
 	l, err := c.fetch(ctx, c.withQuery(path+"/edges", "client", "https"), "edges")
 	if err != nil {
-		return orOlderRelease(err)
+		return err
 	}
 
 	isNamed := func(r row) bool { return r.float("rank") > 0 }
@@ -57,7 +57,7 @@ func explainEdges(ctx context.Context, c call, path string) error {
 func showEdgeLoads(ctx context.Context, c call) error {
 	l, err := c.fetch(ctx, edgeLoadsPath, "edges")
 	if err != nil {
-		return orOlderRelease(err)
+		return err
 	}
 
 	return c.printEdges(l, edgeLayout())
@@ -85,7 +85,7 @@ func (c call) printEdges(l listing, table layout) error {
 	return c.printListing(l, "edges", table)
 }
 
-// noteEdges sums up the edges beside another table, whose rows scripts read. An older peer has none.
+// noteEdges sums up the edges beside another table, whose rows scripts read.
 func noteEdges(ctx context.Context, c call) {
 	l, err := c.fetch(ctx, edgeLoadsPath, "edges")
 	if err != nil || len(l.rows) == 0 {

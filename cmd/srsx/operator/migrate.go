@@ -209,14 +209,5 @@ func (s redisSide) state(ctx context.Context) (*fsm.State, error) {
 }
 
 func (s redisSide) merge(ctx context.Context, other *fsm.State) (client.Learnt, error) {
-	if other.Tables().Len() > 0 {
-		older, err := s.log.PeersBefore(ctx, fsm.TablesVersion)
-		if err != nil {
-			return client.Learnt{}, err
-		}
-		if len(older) > 0 {
-			return client.Learnt{}, fmt.Errorf("upgrade %s first: that release has no shared configuration or stream keys", strings.Join(older, ", "))
-		}
-	}
 	return backend.Merge(ctx, s.log, other)
 }

@@ -80,10 +80,8 @@ func listOrigins(ctx context.Context, c call) error {
 	wide := []string{"id", "device_id", "ip", "state", "weight", "streams", "drain_until", "last_seen"}
 	err = c.printListing(origins, "origins", layout{wide, originColumns()})
 	for _, o := range origins.rows {
-		why := o.text("why_down")
-		code := cmp.Or(o.text("down_code"), admin.DownCodeOf(why)) // 0.5.0 sends no code
-		if code == admin.DownForTLS {
-			c.note("%s is down: %s", nameOfOrigin(o), why)
+		if o.text("down_code") == admin.DownForTLS {
+			c.note("%s is down: %s", nameOfOrigin(o), o.text("why_down"))
 		}
 	}
 
@@ -91,7 +89,7 @@ func listOrigins(ctx context.Context, c call) error {
 		Refused   []client.RefusedRegistration
 		Heartbeat string
 	}
-	_ = c.api.Get(ctx, "/api/v1/registrations/refused", &answer) // an older peer has no such path
+	_ = c.api.Get(ctx, "/api/v1/registrations/refused", &answer) // only for notes: the list is printed already
 	if len(origins.rows) == 0 && !origins.isStale() {
 		c.noteHeartbeat(answer.Heartbeat)
 	}

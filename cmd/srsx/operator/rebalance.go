@@ -48,7 +48,7 @@ func planRebalance(ctx context.Context, c call) error {
 	}
 	plan, err := c.api.PlanRebalance(ctx, maxMoves)
 	if err != nil {
-		return orOlderRelease(err)
+		return err
 	}
 	return c.printPlan(plan)
 }
@@ -64,7 +64,7 @@ func rebalance(ctx context.Context, c call) error {
 	}
 	plan, err := c.api.StartRebalance(ctx, maxMoves)
 	if err != nil {
-		return orOlderRelease(err)
+		return err
 	}
 	err = c.printPlan(plan)
 	if err != nil || len(plan.Moves) == 0 || !c.Bool("wait") {
@@ -84,7 +84,7 @@ func rebalance(ctx context.Context, c call) error {
 func cancelRebalance(ctx context.Context, c call) error {
 	progress, err := c.api.CancelRebalance(ctx)
 	if err != nil {
-		return orOlderRelease(err)
+		return err
 	}
 	return c.printProgress(progress)
 }

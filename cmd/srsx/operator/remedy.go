@@ -42,9 +42,6 @@ func remedyForRefusal(c *cli.Context, refused *client.CallError) string {
 	if refused.Status == http.StatusUnauthorized {
 		return "give the value of the peer's -token with -token or SRSX_TOKEN; if it has none, run this on its host"
 	}
-	if refused.Text == "no such path" {
-		return "the peer may run an older release"
-	}
 
 	// With -to, either of two names may be the unknown one.
 	isUnknownArgument := refused.Status == http.StatusNotFound && c.Args().Present() && !c.IsSet("to")

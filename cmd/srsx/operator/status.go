@@ -1,7 +1,6 @@
 package operator
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,8 +19,6 @@ import (
 
 // statusTimeout bounds all requests of srsx status. The slowest is doctor's, which waits for silent peers.
 const statusTimeout = 15 * time.Second
-
-var errOlderRelease = errors.New("the peer runs an older release")
 
 // status is the answer of srsx status, and its JSON. A part is nil if it is unknown.
 type status struct {
@@ -67,8 +64,7 @@ type viewerStatus struct {
 	Behind int `json:"behind"`
 }
 
-// statusSources are the responses that other commands show in full. Since status has no route of its
-// own, it also works at a peer of an older release.
+// statusSources are the responses that other commands show in full. Status has no route of its own.
 type statusSources struct {
 	members  response[struct{ Members []client.Member }]
 	leader   response[leaderStatus]
@@ -92,9 +88,6 @@ type response[T any] struct {
 
 func (r *response[T]) get(ctx context.Context, api *client.Client, path string) {
 	r.err = api.Get(ctx, path, &r.data)
-	if hasStatus(r.err, http.StatusNotFound) {
-		r.err = errOlderRelease
-	}
 }
 
 // showStatus fails, as doctor does, if a problem is bad or no peer answers.
@@ -120,7 +113,7 @@ func fetchStatus(ctx context.Context, api *client.Client) (*statusSources, error
 	// One request goes first, so that a wrong address or token fails once.
 	var s statusSources
 	s.leader.get(ctx, api, "/api/v1/status/leader")
-	if errors.Is(s.leader.err, errOlderRelease) { // every release has that route
+	if hasStatus(s.leader.err, http.StatusNotFound) {
 		return nil, errors.New("another service answers; " + checkAddr)
 	}
 	if s.leader.err != nil {
@@ -140,8 +133,6 @@ func fetchStatus(ctx context.Context, api *client.Client) (*statusSources, error
 	if errors.Is(ctx.Err(), context.Canceled) {
 		return nil, ctx.Err()
 	}
-
-	doctor.AddCodes(s.doctor.data.Findings)
 
 	return &s, s.members.err
 }
@@ -172,10 +163,9 @@ func (src *statusSources) summarize() *status {
 	}
 	if isKnown("streams", src.health.err) {
 		s.Streams, s.Viewers = countStreams(src.health.data)
-		s.Clients = src.health.data.Clients
 	}
-	if s.Clients == nil {
-		s.Unknown["clients"] = cmp.Or(src.health.err, errOlderRelease).Error()
+	if isKnown("clients", src.health.err) {
+		s.Clients = src.health.data.Clients
 	}
 	if isKnown("room", src.capacity.err) {
 		s.Room = src.capacity.data.Pools

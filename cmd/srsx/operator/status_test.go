@@ -120,7 +120,7 @@ func fleetWith(t *testing.T, changes answers) (addr string) {
 		"status/leader": `{"leader":"a"}`,
 		"members": `{"members":[{"name":"a","state":"alive"},{"name":"b","state":"alive"},{"name":"old","state":"left"},` +
 			`{"name":"paris/e","state":"alive","role":"outside"}]}`,
-		"doctor":         `{"findings":[{"check":"quorum","level":"ok"},{"check":"clock","level":"warn"},{"check":"clock of b","level":"unknown"}]}`,
+		"doctor":         `{"findings":[{"check":"quorum","level":"ok"},{"check":"clock","code":"setup","level":"warn"},{"check":"clock of b","level":"unknown"}]}`,
 		"channels":       `{"channels":[{"state":"on-air","input":"b","pinned":"b","inputs":[{"name":"a"}]}]}`,
 		"origins":        `{"origins":[{"state":"up"},{"state":"up"}]}`,
 		"capacity":       `{"pools":[{"name":"*","origins":2,"fullness":0.25,"tightest":"cpu","can_lose_origin":true}]}`,
@@ -164,12 +164,12 @@ func TestStatusFitsOneScreenAndNamesTheNextStep(t *testing.T) {
 			[]string{"there is no leader", "none can start: no majority", "next: srsx doctor", "!not checked"},
 		},
 		"silent peer": {
-			answers{"health/streams": `{"silent":["b"]}`, "doctor": `{"findings":[{"check":"ports of b","level":"warn"}]}`},
+			answers{"health/streams": `{"silent":["b"]}`, "doctor": `{"findings":[{"check":"ports of b","code":"port_closed","peer":"b","level":"warn"}]}`},
 			"warn",
 			[]string{"1 problem.", "1 of 2 alive", "no answer from b", "srsx doctor tests the ports"},
 		},
 		"peer that has just stopped": {
-			answers{"health/streams": `{"silent":["b"]}`, "doctor": `{"findings":[{"check":"ports of b","level":"bad","what":"-cluster is not reached"}]}`},
+			answers{"health/streams": `{"silent":["b"]}`, "doctor": `{"findings":[{"check":"ports of b","code":"port_closed","peer":"b","level":"bad","what":"-cluster is not reached"}]}`},
 			"warn",
 			[]string{"1 problem.", "no answer from b"},
 		},
@@ -181,14 +181,6 @@ func TestStatusFitsOneScreenAndNamesTheNextStep(t *testing.T) {
 			},
 			"bad",
 			[]string{"3 problems.", "another matter", "advice on: swap", "!votes", "!way to b"},
-		},
-		"no majority at a release without codes": {
-			answers{
-				"status/leader": `{"undecided":"no majority"}`,
-				"doctor":        `{"findings":[{"check":"quorum","level":"bad"},{"check":"new streams","level":"bad"}]}`,
-			},
-			"bad",
-			[]string{"1 problem."},
 		},
 		"few viewers fail": {
 			answers{"health/streams": `{"clients":{"served":900,"cut":2,"reason":"moved","text":"why","do":"how"}}`},
@@ -212,11 +204,6 @@ func TestStatusFitsOneScreenAndNamesTheNextStep(t *testing.T) {
 			"warn",
 			[]string{"live/show plays slate.mp4 instead of in/main", "next: srsx channel inspect live/show"},
 		},
-		"older release": {
-			answers{"health/streams": 404, "capacity": 404, "capacity/edges": 404},
-			"ok",
-			[]string{"2 of 2 up", "streams unknown: the peer runs an older release", "!Everything is fine"},
-		},
 		"failed request": {answers{"doctor": 500}, "warn", []string{"not checked", "next: srsx doctor"}},
 		"lone edge": {
 			answers{"members": `{"members":[{"name":"a","state":"alive","serves":"edge","leader":true}]}`},
@@ -231,7 +218,7 @@ func TestStatusFitsOneScreenAndNamesTheNextStep(t *testing.T) {
 		"thousands in trouble": {
 			answers{
 				"health/streams": `{"total":5000,"streams":` + many(stalled) + `}`,
-				"doctor":         `{"findings":` + many(`{"check":"origin x","level":"bad","what":"`+strings.Repeat("long ", 60)+`"}`) + `}`,
+				"doctor":         `{"findings":` + many(`{"check":"origin x","code":"origin","level":"bad","what":"`+strings.Repeat("long ", 60)+`"}`) + `}`,
 			},
 			"bad",
 			[]string{"5000 live, 5000 in trouble", "10000 watching", "more: srsx doctor lists them"},

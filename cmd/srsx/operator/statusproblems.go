@@ -2,7 +2,6 @@ package operator
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -87,11 +86,6 @@ func (src *statusSources) peerProblems(s *status) (problems []doctor.Finding) {
 		problems = append(problems, doctor.Warning("peers", what, "check that srsx runs there; srsx doctor tests the ports"))
 	}
 
-	if outdated := src.health.data.Outdated; len(outdated) > 0 {
-		what := "an older release runs at " + nameFew(outdated) + ", whose clients are not counted"
-		problems = append(problems, doctor.Warning("versions", what, "finish the upgrade; srsx members shows the versions").WithCode(doctor.Versions))
-	}
-
 	return problems
 }
 
@@ -153,7 +147,7 @@ func (src *statusSources) channelProblems() []doctor.Finding {
 // failedRequests keeps status from calling fine what it has not seen.
 func (src *statusSources) failedRequests() (problems []doctor.Finding) {
 	check := func(commandLine string, err error) {
-		if err != nil && !errors.Is(err, errOlderRelease) {
+		if err != nil {
 			problems = append(problems, doctor.Warning("not checked", err.Error(), commandLine))
 		}
 	}

@@ -117,7 +117,7 @@ func history(ctx context.Context, c call, path string) error {
 }
 
 type explanation struct {
-	Summary, Do string // empty from an older peer
+	Summary, Do string
 	Rule, Pool  string
 	Placed      *struct{ Origin string }
 	Candidates  []row
@@ -152,7 +152,7 @@ func explain(ctx context.Context, c call, path string) error {
 		return err
 	}
 	if command.WantsShort(c.Context) {
-		c.printLabelled("", cmp.Or(e.Summary, e.headline()))
+		c.printLabelled("", e.Summary)
 		if e.Do != "" {
 			c.printLabelled("next: ", e.Do)
 		}
@@ -189,11 +189,8 @@ func move(ctx context.Context, c call, path string) error {
 	effect := c.Command.Usage
 	if c.isInteractive() {
 		l, _ := c.fetch(ctx, path, "") // the move reports errors
-		switch {
-		case l.data["cannot_move"] != nil:
+		if l.data["cannot_move"] != nil {
 			effect = l.data.text("cannot_move")
-		case l.data != nil && l.data["source"] == nil:
-			effect = "its clients must reconnect: the peer runs an older release"
 		}
 	}
 	if err := c.confirmEffect(ctx, effect, "-to", c.String("to")); err != nil {

@@ -166,7 +166,6 @@ type findings struct{ warnings, closes []string }
 // checkAtAllPeers lets each live peer validate a version against its own release and settings.
 func (m *Manager) checkAtAllPeers(ctx context.Context, next *config.Shared) (found findings, err error) {
 	answers := m.askAll(ctx, callCheck, question{Text: next.Text()}, checkTimeout)
-	var silent []string
 	refusals := make(map[string][]string) // the peers by their text
 	closes := make(map[string][]string)
 	remarks := make(map[string][]string)
@@ -174,7 +173,7 @@ func (m *Manager) checkAtAllPeers(ctx context.Context, next *config.Shared) (fou
 		a := answers[name]
 		switch {
 		case a == nil:
-			silent = append(silent, name)
+			continue
 		case a.Refusal != "":
 			refusals[a.Refusal] = append(refusals[a.Refusal], name)
 		default:
@@ -186,59 +185,10 @@ func (m *Manager) checkAtAllPeers(ctx context.Context, next *config.Shared) (fou
 			}
 		}
 	}
-	err = m.checkReleases(silent)
-	if err != nil {
-		return found, err
-	}
-	for _, section := range []string{"channels", "regions"} {
-		err = m.checkSectionReleases(section, answers)
-		if err != nil && next.Has(section) {
-			return found, err
-		}
-	}
 	if len(refusals) > 0 {
 		return found, errors.New(withPeers(refusals)[0])
 	}
 	return findings{withPeers(remarks), withPeers(closes)}, nil
-}
-
-// checkSectionReleases refuses a section while a member would refuse all its clients because of it.
-// Once it is shared, a member that is down has either read it or does that anyway.
-func (m *Manager) checkSectionReleases(section string, answers map[string]*answer) error {
-	var older, unknown []string
-	for _, name := range m.members(answers) {
-		switch a := answers[name]; {
-		case a == nil:
-			unknown = append(unknown, name)
-		case !a.reads(section):
-			older = append(older, name)
-		}
-	}
-	switch {
-	case len(older) > 0:
-		return fmt.Errorf("%w: %w, which has no %s; upgrade %s", lb.ErrConflict, lb.ErrOlderPeers, section, someOf(older))
-	case len(unknown) > 0 && !m.state.Load().shared.Has(section):
-		return fmt.Errorf("%w: the first version with %s needs an answer from every member, because an older release "+
-			"cannot read it; start or remove %s", lb.ErrConflict, section, someOf(unknown))
-	default:
-		return nil
-	}
-}
-
-// checkReleases refuses a change while a member cannot enforce it. silent names the live peers that did
-// not answer. Once the log has items, a member that is down has either read them or cannot start.
-func (m *Manager) checkReleases(silent []string) error {
-	err := m.config.Store.AllReadTables()
-	switch {
-	case !errors.Is(err, lb.ErrOlderPeers):
-		return err
-	case len(silent) > 0:
-		return fmt.Errorf("%w: %w, which would not enforce the configuration; upgrade %s", lb.ErrConflict, err, someOf(silent))
-	case m.config.Store.Tables().Len() == 0:
-		return fmt.Errorf("%w: %w, or is down and of an unknown one; start and upgrade all members, or remove it", lb.ErrConflict, err)
-	default:
-		return nil
-	}
 }
 
 // withPeers returns each text followed by the names of its peers, sorted.
@@ -337,8 +287,7 @@ func (m *Manager) Restore(ctx context.Context, backup lb.Tables) (change client.
 	return m.commit(ctx, p, "restore")
 }
 
-// CheckBackup returns an error if a member is too old for the items of a backup, or if a peer would
-// refuse its shared configuration.
+// CheckBackup returns an error if a peer would refuse the shared configuration of a backup.
 func (m *Manager) CheckBackup(ctx context.Context, backup lb.Tables) error {
 	if backup.Len() == 0 {
 		return nil
@@ -352,7 +301,7 @@ func (m *Manager) CheckBackup(ctx context.Context, backup lb.Tables) error {
 		return fmt.Errorf("the backup's shared configuration: %w", err)
 	}
 	if saved.text == "" {
-		return m.checkReleases(nil)
+		return nil
 	}
 	if _, err := m.checkAtAllPeers(ctx, content); err != nil {
 		return fmt.Errorf("the backup's shared configuration: %w", err)

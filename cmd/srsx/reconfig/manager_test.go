@@ -2,9 +2,7 @@ package reconfig
 
 import (
 	"context"
-	"errors"
 	"log/slog"
-	"strings"
 	"testing"
 
 	"srsx/cmd/srsx/config"
@@ -14,15 +12,9 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/admin/client"
 	"srsx/proxy/session/sessions"
-	"srsx/test/kit/grouptest"
 )
 
 const closed = "access: {play: [{allow: none}]}"
-
-// besideOlderPeer is a cluster with a member of an older release, which answers no question.
-type besideOlderPeer struct{ lb.Store }
-
-func (besideOlderPeer) AllReadTables() error { return lb.ErrOlderPeers }
 
 func newStore(t *testing.T) lb.Store {
 	t.Helper()
@@ -45,22 +37,6 @@ func start(t *testing.T, store lb.Store, g *group.Group) *Manager {
 	m.Start(t.Context())
 	m.CaughtUp(t.Context())
 	return m
-}
-
-func TestNothingIsWrittenBesideAnOlderPeer(t *testing.T) {
-	request := client.ConfigRequest{Text: closed, Base: new(0)}
-	backup := newStore(t)
-	if _, err := start(t, backup, group.New("new", "new")).Apply(t.Context(), request, "test"); err != nil {
-		t.Fatal(err)
-	}
-	cluster := besideOlderPeer{newStore(t)}
-	m := start(t, cluster, grouptest.With("new", map[string]grouptest.Peer{"old": grouptest.Saying("")}))
-	_, applied := m.Apply(t.Context(), request, "test")
-	for _, err := range []error{applied, m.CheckBackup(t.Context(), backup.Tables())} {
-		if !errors.Is(err, lb.ErrConflict) || !strings.Contains(err.Error(), "upgrade old") || cluster.Tables().Len() > 0 {
-			t.Errorf("error %v, %d items; want a conflict that names the peer, and none", err, cluster.Tables().Len())
-		}
-	}
 }
 
 // A later release may apply a section that this one lacks, while this peer is down.

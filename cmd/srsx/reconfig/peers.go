@@ -35,7 +35,7 @@ type answer struct {
 	Status   *client.PeerConfig `json:"status"`
 	Revision uint64             `json:"revision"`
 	Digests  map[string]string  `json:"digests"`
-	// RunsChannels is false in a release that cannot read the section "channels".
+	// RunsChannels is always true. Without it, a peer of 0.7.0 refuses to share the section "channels".
 	RunsChannels bool `json:"runs_channels,omitempty"`
 	// Unsaved means that the awaited revision is not on the peer's disk.
 	Unsaved bool `json:"unsaved,omitempty"`
@@ -43,15 +43,6 @@ type answer struct {
 	Refusal  string   `json:"refusal,omitempty"` // check
 	Warnings []string `json:"warnings,omitempty"`
 	Closes   []string `json:"closes,omitempty"`
-}
-
-// reads reports whether the peer's release knows a shared section.
-func (a *answer) reads(section string) bool {
-	if section == "channels" {
-		return a.RunsChannels
-	}
-
-	return a.Digests[section] != ""
 }
 
 func (m *Manager) answerStatus(ctx context.Context, q question) (answer, error) {
@@ -84,7 +75,7 @@ func (m *Manager) answerCheck(ctx context.Context, q question) (answer, error) {
 	return a, err
 }
 
-// askAll returns the answers of all live peers by name. That of a silent or older peer is nil.
+// askAll returns the answers of all live peers by name. That of a silent peer is nil.
 func (m *Manager) askAll(ctx context.Context, call group.Call[question, answer], q question, timeout time.Duration) map[string]*answer {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -196,7 +187,7 @@ func (m *Manager) Findings(ctx context.Context) (findings []doctor.Finding) {
 	}
 	if len(silent) > 0 {
 		findings = append(findings, doctor.Finding{
-			Check: "configuration", Level: doctor.Unknown, What: "is not known of " + someOf(silent) + ": no answer, or an older release",
+			Check: "configuration", Level: doctor.Unknown, What: "is not known of " + someOf(silent) + ": no answer",
 		})
 	}
 	return findings

@@ -61,7 +61,7 @@ func ReloadBySignal(ctx context.Context, pid int, dataDir string) (client.Reload
 		}
 
 		if !jobs.Sleep(ctx, pollInterval) {
-			return client.Reloaded{}, fmt.Errorf("process %d left no result in %s; if it runs an older release, see its log", pid, dataDir)
+			return client.Reloaded{}, fmt.Errorf("process %d left no result in %s; see its log", pid, dataDir)
 		}
 
 		var result signalResult

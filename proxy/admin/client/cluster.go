@@ -21,7 +21,7 @@ type Member struct {
 	Streams  int    `json:"streams"`          // the number of streams that it has sessions on
 	Sessions int    `json:"sessions"`         // the number of its sessions
 	Insecure bool   `json:"insecure"`         // reachable from elsewhere without tokens
-	// Serves is its -role: proxy, edge or both. It is empty if the peer is silent or runs an older release.
+	// Serves is its -role: proxy, edge or both. It is empty if the peer is silent.
 	Serves string `json:"serves,omitempty"`
 }
 

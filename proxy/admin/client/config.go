@@ -65,7 +65,7 @@ type ConfigChange struct {
 // PeerConfig is the state of one peer's configuration.
 type PeerConfig struct {
 	Name    string `json:"name"`             // the peer's name
-	Silent  bool   `json:"silent,omitempty"` // it did not answer, or its release is too old; nothing else is set
+	Silent  bool   `json:"silent,omitempty"` // it did not answer; nothing else is set
 	Version int    `json:"version"`          // the version of the shared configuration in force
 	// Differs lists the sections and settings in which it differs from the largest group of peers. If no
 	// group is the largest, all of them differ.

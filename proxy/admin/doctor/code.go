@@ -1,7 +1,5 @@
 package doctor
 
-import "strings"
-
 // Code is the kind of a [Finding], for programs. Only the kinds that a program treats in a special way have one.
 type Code string
 
@@ -23,34 +21,4 @@ func (f Finding) WithCode(code Code) Finding {
 	f.Code = code
 
 	return f
-}
-
-// AddCodes completes the findings of 0.5.0 and older, which have only texts. A new code needs no case here.
-func AddCodes(findings []Finding) {
-	byCheck := map[string]Code{
-		"clients": Clients, "streams": Streams, "new streams": NewStreams, "origins": Origins, "versions": Versions,
-		"descriptors": Setup, "clock": Setup, "security": Setup, "net.core.rmem_max": Setup, "net.core.wmem_max": Setup,
-	}
-
-	for i := range findings {
-		f := &findings[i]
-		if f.Code != "" {
-			continue
-		}
-
-		peer, isOfPorts := strings.CutPrefix(f.Check, "ports of ")
-		isUnreached := f.Level == Warn || strings.HasPrefix(f.What, "-cluster is not reached")
-
-		switch {
-		case isOfPorts && isUnreached:
-			f.Code = PortClosed
-			f.Peer = peer
-		case f.Check == "quorum" && f.Level == Bad:
-			f.Code = NoQuorum
-		case strings.HasPrefix(f.Check, "origin "):
-			f.Code = Origin
-		default:
-			f.Code = byCheck[f.Check]
-		}
-	}
 }

@@ -27,8 +27,6 @@ type Peer struct {
 	Self    bool
 	// ServesAlone is -serve-alone. It is known only for this peer.
 	ServesAlone bool
-	// Unexplained means that it calls itself insecure, and runs a release that does not tell why.
-	Unexplained bool
 }
 
 // Peers checks the quorum and the versions, ports and clocks of the peers.
@@ -36,11 +34,6 @@ func Peers(ctx context.Context, peers []Peer) []Finding {
 	findings := []Finding{checkVersions(peers)}
 	if slices.ContainsFunc(peers, func(p Peer) bool { return p.Voter }) {
 		findings = append(findings, checkQuorum(peers))
-	}
-	for _, p := range peers {
-		if p.Unexplained {
-			findings = append(findings, Warning("security", p.Name+" lacks -register-token or -encrypt", "look for INSECURE in its log").WithCode(Setup))
-		}
 	}
 
 	var mu sync.Mutex
@@ -83,7 +76,7 @@ func checkVersions(peers []Peer) Finding {
 	f := Finding{Check: "versions", Code: Versions, Level: OK, What: strings.Join(all, "; ")}
 	if len(by) > 1 {
 		f.Level = Warn
-		f.Do = "finish the upgrade: until then the cluster uses the format of its oldest peer"
+		f.Do = "finish the upgrade"
 	}
 	return f
 }

@@ -80,7 +80,7 @@ const (
 
 // FixedClients lists up to limit clients of an origin that cannot follow the moves. Without moves, it
 // lists those of all streams that any move cuts.
-// silent names the peers that did not answer or run an older release.
+// silent names the peers that did not answer.
 func (g *Group) FixedClients(ctx context.Context, origin lb.OriginID, moves Moves, limit int) (all Clients, silent []string) {
 	return g.clients(ctx, callFixed, clientsQuestion{Origin: origin, Moves: moves, Limit: limit})
 }

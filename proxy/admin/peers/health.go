@@ -25,5 +25,5 @@ func (g *Group) AskHealth(ctx context.Context, q quality.Question, about ...lb.S
 		found = append(found, r.Answer)
 	}
 
-	return found, quality.Gaps{Silent: gaps.Silent, Outdated: gaps.TooOld}
+	return found, quality.Gaps{Silent: gaps.Silent}
 }

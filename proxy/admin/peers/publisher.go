@@ -19,7 +19,6 @@ const (
 
 type publisherAnswer struct {
 	Publisher Publisher `json:"publisher"`
-	Listed    []Session `json:"listed,omitempty"` // from an older release instead
 }
 
 // Publisher describes a peer's oldest publisher of a stream. It has an age instead of a time, because
@@ -37,12 +36,6 @@ func (g *Group) Publishers(ctx context.Context, stream lb.Stream) (found session
 	for _, r := range replies {
 		if r.Answer.Publisher.Present {
 			found.Add(r.Received.Add(-r.Answer.Publisher.Age))
-		}
-
-		for _, s := range r.Answer.Listed { // an older release tells only the time of its own clock
-			if s.Publish {
-				found.Add(s.Started)
-			}
 		}
 	}
 
@@ -69,7 +62,7 @@ func (g *Group) MayBeOrphaned(ctx context.Context, p lb.Placement) bool {
 	holders := slices.DeleteFunc(g.peers.Others().Members, func(m group.Member) bool { return !holds[m.ID] })
 	replies, _ := callPublisher.Collect(ctx, g.peers.Only(holders...).AndSelf(), selection{Stream: p.Stream.String()})
 	for _, r := range replies {
-		if r.Answer.Publisher.Present || len(r.Answer.Listed) > 0 {
+		if r.Answer.Publisher.Present {
 			return false
 		}
 	}

@@ -1,7 +1,6 @@
 package peers_test
 
 import (
-	"encoding/json"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -71,27 +70,6 @@ func TestSilenceIsNotTakenForNoPublisher(t *testing.T) {
 	found = asking(groupWith(t, &sessions.Entry{Started: time.Now()}).Answer).Publishers(t.Context(), cam)
 	if found.Any() || found.Incomplete {
 		t.Errorf("a peer with a player gives %+v; want surely none", found)
-	}
-}
-
-func TestOlderReleasesAreAskedAndAnswered(t *testing.T) {
-	older := func(question []byte) ([]byte, error) {
-		var q struct{ Ask, Stream string }
-		if err := json.Unmarshal(question, &q); q.Ask != "sessions" || q.Stream != cam.String() {
-			return []byte(`{"sessions":0,"in":0,"out":0}`), err
-		}
-		return []byte(`{"sessions":2,"listed":[{"started":"2020-01-01T00:00:00Z"},{"publish":true,"started":"2021-01-01T00:00:00Z"}]}`), nil
-	}
-	found := asking(older).Publishers(t.Context(), cam)
-	if found.Oldest.Year() != 2021 || found.Incomplete {
-		t.Errorf("an older peer gives %+v; want its publisher", found)
-	}
-
-	newer := groupWith(t, &sessions.Entry{Started: time.Now(), Request: proxy.Request{Publish: true}})
-	answer, _ := newer.Answer([]byte(`{"ask":"sessions","stream":"__defaultVhost__/live/cam"}`))
-	var read struct{ Listed []struct{ Publish bool } }
-	if json.Unmarshal(answer, &read) != nil || len(read.Listed) != 1 || !read.Listed[0].Publish {
-		t.Errorf("an older peer gets %s; want the list with the publisher", answer)
 	}
 }
 

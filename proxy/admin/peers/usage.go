@@ -17,7 +17,7 @@ type usageAnswer struct {
 
 // Usage describes the sessions of a stream. A fixed session cannot follow it to another origin.
 type Usage struct {
-	Sessions       int    `json:"-"`                   // travels in usageAnswer.Counts, as in older releases
+	Sessions       int    `json:"-"`                   // travels in usageAnswer.Counts
 	FixedPublisher string `json:"publisher,omitempty"` // its kind
 	FixedPlayers   int    `json:"players,omitempty"`
 }
@@ -56,7 +56,7 @@ func (g *Group) UsageOf(ctx context.Context, stream lb.Stream) Usage {
 }
 
 // Usage is UsageOf for streams that share a prefix, by their names. For a short list, peers look up
-// each stream. For a long one they scan their sessions for the prefix, as older releases always do.
+// each stream. For a long one they scan their sessions for the prefix.
 func (g *Group) Usage(ctx context.Context, prefix string, streams []lb.Stream) map[string]Usage {
 	return g.usage(ctx, selection{Prefix: prefix, Streams: streamNames(streams)})
 }

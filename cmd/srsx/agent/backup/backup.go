@@ -195,7 +195,7 @@ func (b Service) awaitItems(ctx context.Context, before, items lb.Tables) (uncon
 }
 
 // Learn merges a snapshot into the group's state, for a migration. It returns [shared.ErrForeign] for
-// that of another fleet, and [lb.ErrConflict] if there is no group or it cannot hold the items.
+// that of another fleet, and [lb.ErrConflict] if there is no group.
 func (b Service) Learn(ctx context.Context, r io.Reader, options admin.MergeOptions) (client.Learnt, error) {
 	if b.Group == nil {
 		return client.Learnt{}, fmt.Errorf("%w: this peer runs without a cluster", lb.ErrConflict)
@@ -208,18 +208,6 @@ func (b Service) Learn(ctx context.Context, r io.Reader, options admin.MergeOpti
 
 	if !options.Foreign && !b.Schema.MayMerge(b.Store.Tables(), other.Tables()) {
 		return client.Learnt{}, shared.ErrForeign
-	}
-
-	if other.Tables().Len() > 0 && b.Store.Tables().Len() == 0 {
-		err = b.Store.AllReadTables()
-	}
-
-	if errors.Is(err, lb.ErrOlderPeers) {
-		err = fmt.Errorf("%w: %w, which has no shared configuration or stream keys", lb.ErrConflict, err)
-	}
-
-	if err != nil {
-		return client.Learnt{}, err
 	}
 
 	return b.Group.Merge(ctx, other)

@@ -85,7 +85,6 @@ func (c *Checker) doctorPeers(members []client.Member) []doctor.Peer {
 			Leader:  m.Leader,
 			Self:    m.Name == c.Node,
 
-			Unexplained: m.Insecure && m.Serves == "",
 			ServesAlone: m.Name == c.Node && c.Settings.ServeAlone,
 		}
 
