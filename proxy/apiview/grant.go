@@ -10,8 +10,8 @@ import (
 )
 
 // Grant says why a client was admitted. It holds no secret. Its JSON form is part of the API, and of the
-// messages between peers and in a hot restart. The zero value means that the reason is not known: an earlier
-// release has admitted the client, or a peer that has since died.
+// messages between peers and in a hot restart. The zero value means that the reason is not known: a peer that
+// has since died has admitted the client.
 type Grant struct {
 	By     Basis     `json:"by,omitempty"`     // what has admitted the client, such as default, rule, signature or stream key
 	Stream lb.Stream `json:"-"`                // a message has it beside the grant

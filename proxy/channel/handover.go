@@ -42,7 +42,7 @@ func (c *Channel) release(next *item) {
 	}
 	c.mark = &mark{
 		Input: slices.Index(c.inputs, c.current), Time: b.joiner.latest(),
-		Format: b.joiner.format, Silence: b.joiner.format.Audio.exists(),
+		Format: b.joiner.format,
 	}
 	for _, in := range c.inputs {
 		c.mark.Inputs = append(c.mark.Inputs, in.mark())

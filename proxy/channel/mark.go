@@ -10,11 +10,7 @@ type mark struct {
 	Format format `json:"format,omitzero"`
 	InFile uint32 `json:"in_file,omitempty"` // the timestamp at which the file on air goes on
 
-	// Inputs is missing in the marks of older releases.
 	Inputs []markedInput `json:"inputs,omitempty"`
-
-	// Silence is read only by releases that know no Format. It gives sound to inputs that have none.
-	Silence bool `json:"silence,omitempty"`
 }
 
 // markedInput is what a peer has learned about an input.

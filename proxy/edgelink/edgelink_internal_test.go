@@ -223,21 +223,14 @@ func TestCrowdWaitsForASlowHookOnlyOnce(t *testing.T) {
 }
 
 func TestLinkPassesWhatIsOnItsWay(t *testing.T) {
-	for name, front := range map[string]struct {
-		passes     upgrade
-		connection string
-	}{
-		"a balancer for WebSocket only": {webSocket, "keep-alive"},
-		"a balancer that closes":        {webSocket, "close"},
-		"a proxy of the last release":   {plainLink, "close"},
-	} {
+	for name, connection := range map[string]string{"a balancer for WebSocket only": "keep-alive", "a balancer that closes": "close"} {
 		synctest.Test(t, func(t *testing.T) {
 			u := startUpstream(t, proxy.Grant{By: proxy.ByDefault})
 			u.handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-				if upgradeOf(r) != front.passes {
+				if upgradeOf(r) != webSocket {
 					r.Header.Del("Upgrade")
 				}
-				w.Header().Set("Connection", front.connection)
+				w.Header().Set("Connection", connection)
 				u.hub.ServeHTTP(w, r)
 			})
 
@@ -374,16 +367,16 @@ func TestEdgeSaysWhyItHasNoLink(t *testing.T) {
 			t.Errorf("with a wrong token: %v", c.Err())
 		}
 
-		older := startUpstream(t, proxy.Grant{})
-		older.handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		noHub := startUpstream(t, proxy.Grant{})
+		noHub.handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if r.Header.Get("Authorization") != "" {
 				t.Error("the token has gone to a server without a hub")
 			}
 			w.WriteHeader(http.StatusUnauthorized)
 		})
-		c = startEdge(t, secret, group.New("", "edge"), older)
+		c = startEdge(t, secret, group.New("", "edge"), noHub)
 		if !errors.Is(c.Ready(false), errNoHub) {
-			t.Errorf("with an older upstream: %v", c.Err())
+			t.Errorf("without a hub: %v", c.Err())
 		}
 	})
 }

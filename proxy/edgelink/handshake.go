@@ -13,12 +13,10 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
-	"time"
 
 	"github.com/gobwas/ws"
 
 	"srsx/lb"
-	"srsx/proxy/edgelink/duplex"
 	"srsx/proxy/transport/uplink"
 )
 
@@ -33,7 +31,7 @@ const (
 
 var (
 	errWrongToken = errors.New("refuses -upstream-token: it has no such token with the role edge, or not for this address")
-	errNoHub      = errors.New("takes no edges with a token: it runs an older release, or is not the -api port of srsx")
+	errNoHub      = errors.New("takes no edges with a token: it is not the -api port of srsx")
 	errNoUpgrade  = errors.New("answers 426 Upgrade Required: a load balancer on the way must pass WebSocket")
 )
 
@@ -44,8 +42,7 @@ type Identity struct{ ID, Name, Version string }
 type upgrade string
 
 const (
-	webSocket  upgrade = "websocket"   // many load balancers pass no other
-	plainLink  upgrade = "srsx-edge/1" // the only one of release 9223dada
+	webSocket  upgrade = "websocket" // many load balancers pass no other
 	onlyVerify upgrade = ""
 )
 
@@ -65,9 +62,6 @@ func (c *Client) dial(ctx context.Context, upstream lb.Origin, want upgrade) (ne
 	err := g.requireHub(ctx)
 	if err == nil {
 		err = g.showToken(ctx, want)
-	}
-	if errors.Is(err, errNoUpgrade) {
-		err = g.showToken(ctx, plainLink)
 	}
 	if err != nil && g.conn != nil {
 		_ = g.conn.Close()
@@ -93,11 +87,9 @@ func (g *greeting) requireHub(ctx context.Context) error {
 
 func (g *greeting) showToken(ctx context.Context, want upgrade) error {
 	header := http.Header{"Authorization": {"Bearer " + g.config.Token}}
-	if want != onlyVerify {
+	if want == webSocket { // RFC 6455 section 4.1
 		header.Set("Connection", "Upgrade")
 		header.Set("Upgrade", string(want))
-	}
-	if want == webSocket { // RFC 6455 section 4.1
 		header.Set("Sec-WebSocket-Version", "13")
 		header.Set("Sec-WebSocket-Key", base64.StdEncoding.EncodeToString([]byte(rand.Text()[:16])))
 	}
@@ -171,22 +163,4 @@ func (g *greeting) exchange(ctx context.Context, header http.Header) (status int
 	}
 
 	return response.StatusCode, response.Header, response.Body.Close()
-}
-
-// accept is the peer's side of the handshake, after it has checked the token.
-func accept(w http.ResponseWriter, r *http.Request) (*duplex.Conn, error) {
-	if upgradeOf(r) == webSocket {
-		return acceptWebSocket(w, r)
-	}
-
-	conn, buffered, err := http.NewResponseController(w).Hijack()
-	if err != nil {
-		return nil, err
-	}
-
-	// If this fails, so does the first read.
-	_ = conn.SetWriteDeadline(time.Now().Add(maxSilence))
-	_, _ = io.WriteString(conn, "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: "+string(plainLink)+"\r\n\r\n")
-
-	return duplex.New(conn, buffered.Reader, maxSilence), nil
 }

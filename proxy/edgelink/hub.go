@@ -147,7 +147,7 @@ func secretOf(r *http.Request) string {
 
 // open gives a link its connection, and lists it.
 func (h *Hub) open(w http.ResponseWriter, r *http.Request, l *link) (err error) {
-	if upgradeOf(r) != webSocket && upgradeOf(r) != plainLink {
+	if upgradeOf(r) != webSocket {
 		return errNeedsUpgrade
 	}
 
@@ -161,7 +161,7 @@ func (h *Hub) open(w http.ResponseWriter, r *http.Request, l *link) (err error) 
 		return err
 	}
 
-	l.conn, err = accept(w, r) // other goroutines use it only after the edge's first question
+	l.conn, err = acceptWebSocket(w, r) // other goroutines use it only after the edge's first question
 	if err != nil {
 		l.noteEnd()
 	}

@@ -23,7 +23,7 @@ const (
 	macSize     = 16            // bytes
 	hintHead    = 1 + 8 + 4 + 1 // flags, incarnation, expiry, length of the id
 	publishFlag = 1
-	ownICEFlag  = 2 // earlier releases ignore it
+	ownICEFlag  = 2
 	maxHint     = 2048
 )
 
@@ -38,7 +38,7 @@ type resource struct {
 
 func (r resource) endsAtPeer() bool { return r.origin == fingerprint.Full{} }
 
-// homeParameter names the peer at which a session ends. Earlier releases neither set nor read it.
+// homeParameter names the peer at which a session ends.
 const homeParameter = "peer"
 
 // home returns the peers that can have the session.

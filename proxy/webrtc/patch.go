@@ -131,8 +131,8 @@ func (s *Server) restartICE(w http.ResponseWriter, r *http.Request, res resource
 	return nil
 }
 
-// serveTrickleOnly answers a PATCH for a session whose ICE credentials are not known here: an earlier
-// release signalled it, or its origin is not SRS and has no PATCH either.
+// serveTrickleOnly answers a PATCH for a session whose ICE credentials are not known here:
+// its origin is not SRS and has no PATCH either.
 func serveTrickleOnly(w http.ResponseWriter, fragment []byte) error {
 	if !hasCandidates(fragment) {
 		return errNoRestart

@@ -45,7 +45,7 @@ type Report struct {
 	Leaving bool `json:"leaving,omitempty"`
 	// Reserve marks a peer that gets a channel only if no other can run it.
 	Reserve bool `json:"reserve,omitempty"`
-	// Running lists the channels on demand that run at this peer, sorted. It is nil from an older release.
+	// Running lists the channels on demand that run at this peer, sorted. It is nil until the peer has reviewed its channels.
 	Running []string `json:"running,omitzero"`
 
 	// Digest identifies the offers. Offers has them by stream, or is nil if the leader should know them.

@@ -326,7 +326,7 @@ func TestIdleChannelsAreNoLoad(t *testing.T) {
 	c.requireLoads(t, "[a:33 b:33 c:33]")
 }
 
-func TestChannelsOfAnOlderPeerCountAsRunning(t *testing.T) {
+func TestChannelsCountAsRunningUntilTheirPeerListsThem(t *testing.T) {
 	c := threePeers(9, assign.Offer{OnDemand: true})
 	c.reports["a"].Leaving = true
 

@@ -18,8 +18,7 @@ const (
 
 	shortPause = 10 * time.Second
 	longPause  = 45 * time.Second
-	// LastPause is the longest one.
-	LastPause = 10 * time.Minute
+	lastPause  = 10 * time.Minute
 )
 
 // Deaths is the peers that have died in a row while they had a channel.
@@ -130,7 +129,7 @@ func (r *round) pauseFor(d Deaths) time.Duration {
 	risksMajority := living < d.Peers && 2*(living-1) <= d.Peers
 
 	if risksMajority {
-		return LastPause
+		return lastPause
 	}
 	return d.Pause()
 }
@@ -139,7 +138,7 @@ func (r *round) pauseFor(d Deaths) time.Duration {
 func (d Deaths) Pause() time.Duration {
 	switch {
 	case len(d.List) > maxDeaths+1:
-		return LastPause
+		return lastPause
 	case len(d.List) > maxDeaths:
 		return longPause
 	default:

@@ -39,7 +39,7 @@ type Channel struct {
 }
 
 // ChannelInput is the state of an input: on-air, ready, impaired, connecting or down. It is idle or unknown if its
-// channel is. Older peers call an input with other codecs skipped.
+// channel is.
 type ChannelInput struct {
 	Name   string    `json:"name"`             // the input's name, without secrets
 	State  string    `json:"state"`            // on-air, ready, impaired, connecting or down; idle or unknown if the channel is

@@ -4,21 +4,18 @@ import (
 	"context"
 	"fmt"
 	"strings"
-	"time"
 
 	"srsx/lb"
 	"srsx/proxy/channel/assign"
 )
 
 // isPaused reports whether a channel must wait because peers have died under it. A new process also waits until
-// the leader has counted the end of the last one. A leader of an older release ends no pause, so this peer does.
-// The caller holds r.mu.
+// the leader has counted the end of the last one. The caller holds r.mu.
 func (r *runs) isPaused(s *snapshot, name lb.Stream) bool {
 	a := s.assignments[name]
 	awaitsLeader := len(a.Deaths.List) > 0 && a.Process != r.reports.started.UnixNano() && !r.inherited.has(name)
-	isOverdue := time.Since(r.reports.started) > assign.LastPause && time.Since(a.written) > assign.LastPause
 
-	return (a.Deaths.Paused || awaitsLeader) && !isOverdue
+	return a.Deaths.Paused || awaitsLeader
 }
 
 func whyPaused(name lb.Stream, d assign.Deaths) string {

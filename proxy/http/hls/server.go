@@ -137,7 +137,7 @@ func streamOf(meta any) lb.Stream {
 	return entryOf(meta).stream
 }
 
-// State is what a server passes to its successor in a hot restart. Earlier releases know only Playlists.
+// State is what a server passes to its successor in a hot restart.
 type State struct {
 	Playlists []byte // see [continuity.Tracker.Save]
 	Segments  []byte // see [store.Store.Save]

@@ -222,6 +222,29 @@ func TestGuardedStreamIsPrivateToCachesInFront(t *testing.T) {
 	})
 }
 
+func TestEdgeThatIgnoresShowsGetsOnlyOpenStreams(t *testing.T) {
+	start := func(t *testing.T) []*store {
+		t.Helper()
+		s := startStore(t)
+		s.put("/live/open.m3u8", httpporttest.Listing("open-1.ts"), "/live/keyed.m3u8", httpporttest.Listing("keyed-1.ts"))
+		return []*store{s}
+	}
+	rules := guardedBy(keyFor("live/keyed", "k"), access.Rule{Match: []access.Pattern{access.NewPattern("live/open")}})
+
+	inEachRole(t, start, rules, func(t *testing.T, p, _ *httpporttest.Peer, _ []*store) {
+		t.Helper()
+		pull := func(name string, fields ...string) int {
+			response, _ := p.Do(t, http.MethodGet, "/live/"+name+".m3u8?key=k", append(fields, hop.Header, "paris", "User-Agent", "srsx")...)
+			return response.StatusCode
+		}
+
+		got := []int{pull("open"), pull("keyed"), pull("keyed", "X-Srsx-Show", "?")}
+		if want := []int{http.StatusOK, http.StatusForbidden, http.StatusOK}; !slices.Equal(got, want) {
+			t.Errorf("open, guarded, and guarded for an edge that asks for the show: %v; want %v", got, want)
+		}
+	})
+}
+
 func TestSearchStaysInThePoolOfTheStream(t *testing.T) {
 	t.Parallel()
 	stores := startStores(t)

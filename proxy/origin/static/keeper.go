@@ -182,14 +182,12 @@ func (k *Keeper) register(ctx context.Context, e *entry, members []lb.OriginStat
 		id := r.Origin.ID
 		i := slices.IndexFunc(members, func(o lb.OriginStatus) bool { return o.ID == id })
 		retired := i >= 0 && isRetired(members[i].Origin)
-		unpinned := i >= 0 && members[i].IP == e.name.host && r.Origin.IP != e.name.host    // by a peer that sees one address
-		lostTLS := i >= 0 && lb.IsEncrypted(r.Origin) && !lb.IsEncrypted(members[i].Origin) // under a leader of an older release
-		lostPort := i >= 0 && lacksOptionalPort(members[i].Origin, r.Origin)
+		unpinned := i >= 0 && members[i].IP == e.name.host && r.Origin.IP != e.name.host // by a peer that sees one address
 		var err error
 		if retired {
 			err = k.config.Balancer.Ready(ctx, id)
 		}
-		if err == nil && (retired || unpinned || lostTLS || lostPort || !reflect.DeepEqual(before[id], r)) {
+		if err == nil && (retired || unpinned || !reflect.DeepEqual(before[id], r)) {
 			err = k.config.Balancer.Register(ctx, r)
 		}
 		if err != nil {
@@ -307,10 +305,3 @@ func (k *Keeper) refresh(ctx context.Context) {
 
 // Failures describes the origins whose names could not be followed at the last attempt, sorted.
 func (k *Keeper) Failures() []string { return slices.Sorted(slices.Values(k.last.Load().failures)) }
-
-// lacksOptionalPort is true after a peer of an older release has registered the origin. Its file cannot name such a port.
-func lacksOptionalPort(stored, configured lb.Origin) bool {
-	return slices.ContainsFunc(lb.AnyTrait.Protocols(), func(p lb.Protocol) bool {
-		return !p.Has(lb.IsStandard) && len(configured.Endpoints.Of(p)) > 0 && len(stored.Endpoints.Of(p)) == 0
-	})
-}

@@ -267,10 +267,10 @@ func TestOriginStaysWhileAnyPeerMayWantIt(t *testing.T) {
 		alive     bool
 		soon, end []string
 	}{
-		"no peer has it":   {static.Claims{}, true, []string{own}, []string{own}},
-		"the other has it": {static.Claims{"b": {"b"}}, true, []string{own, foreign}, []string{own, foreign}},
-		"an older release": {nil, true, []string{own, foreign}, []string{own, foreign}},
-		"the other is off": {nil, false, []string{own, foreign}, []string{own}},
+		"no peer has it":      {static.Claims{}, true, []string{own}, []string{own}},
+		"the other has it":    {static.Claims{"b": {"b"}}, true, []string{own, foreign}, []string{own, foreign}},
+		"the other is silent": {nil, true, []string{own, foreign}, []string{own, foreign}},
+		"the other is off":    {nil, false, []string{own, foreign}, []string{own}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withSite(t, nil, func(s *site) {
@@ -344,14 +344,11 @@ func TestOriginKeepsItsTLSUntilItIsRemoved(t *testing.T) {
 		s.apply(encrypted)
 		s.requireAfter(0, both...)
 
-		// A peer of an older release registers its plain entry, first at this leader and then as the leader.
-		older := entry("srs", "10.0.0.1")
-		older.Origin.ID = "srs@10.0.0.1"
-		s.must(s.balancer.Register(s.Context(), older))
+		// Another peer registers its plain entry.
+		other := entry("srs", "10.0.0.1")
+		other.Origin.ID = "srs@10.0.0.1"
+		s.must(s.balancer.Register(s.Context(), other))
 		s.requireAfter(0, both...)
-		s.must(s.balancer.Remove(s.Context(), older.Origin.ID))
-		s.must(s.balancer.Register(s.Context(), older))
-		s.requireAfter(soon, both...)
 
 		s.apply(plain)
 		s.requireAfter(time.Minute, both...)
@@ -363,21 +360,5 @@ func TestOriginKeepsItsTLSUntilItIsRemoved(t *testing.T) {
 			s.must(s.balancer.Remove(s.Context(), o.ID))
 		}
 		s.requireAfter(soon, "srs@10.0.0.1 10.0.0.1:1935 up", "srs@10.0.0.2 10.0.0.2:1935 up")
-	})
-}
-
-func TestOriginGetsBackThePortThatAnOlderPeerLacks(t *testing.T) {
-	withSite(t, nil, func(s *site) {
-		older := entry("a", "10.0.0.1")
-		own := older
-		own.Origin.Endpoints.RTSP = []string{"10.0.0.1:8554"}
-
-		s.apply(own)
-		s.must(s.balancer.Register(s.Context(), older))
-		s.requireAfter(soon, "a 10.0.0.1:1935 up")
-
-		if got := s.balancer.Origins()[0].Endpoints.RTSP; len(got) != 1 {
-			s.Errorf("rtsp = %q; want the configured port", got)
-		}
 	})
 }

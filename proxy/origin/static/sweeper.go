@@ -94,8 +94,7 @@ func (s *sweeper) observePeers() {
 	})
 }
 
-// addOthers adds the other peers' claims, and reports whether all have answered that count. A peer of
-// an older release never answers.
+// addOthers adds the other peers' claims, and reports whether all have answered that count.
 func (s *sweeper) addOthers(ctx context.Context, claims Claims) (complete bool) {
 	ctx, cancel := context.WithTimeout(ctx, 2*tick)
 	defer cancel()

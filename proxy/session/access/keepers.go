@@ -44,11 +44,9 @@ func (g *Guard) points() []point {
 	return g.ring.points
 }
 
-// ringOf returns nil for a small group, where a reconnect then needs no question, and beside a release that
-// expects all visits.
+// ringOf returns nil for a small group, where a reconnect then needs no question.
 func ringOf(peers []group.Member) (points []point) {
-	hasOlderPeer := slices.ContainsFunc(peers, func(m group.Member) bool { return !m.KeepsVisits })
-	if len(peers) <= group.MaxBroadcast || hasOlderPeer {
+	if len(peers) <= group.MaxBroadcast {
 		return nil
 	}
 

@@ -7,7 +7,7 @@ import (
 )
 
 // PullMark ends the proof of a pull by an edge outside the cluster. By it, upstream keeps the next show from the pull
-// while a viewer behind it has no permit. Earlier releases ignore it, because it is not as long as a MAC.
+// while a viewer behind it has no permit. It is not as long as a MAC, so parseProof skips it.
 type PullMark struct {
 	Edge  string // see [EdgeMark]
 	Start string // of the latest show that all its viewers may get; empty: any

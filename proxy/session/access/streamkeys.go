@@ -166,19 +166,6 @@ func (g *Guard) NeedsStreamKey(stream lb.Stream) bool {
 	return locked || g.protectionUpstream(stream).IsLocked
 }
 
-// RevokedWithin reports whether a key to play a locked stream was revoked within a time of up to a week. In
-// the first minute of the process only newer revocations count, so that after an upgrade all players can reload
-// their playlists.
-func (g *Guard) RevokedWithin(stream lb.Stream, age time.Duration) bool {
-	since := time.Now().Add(-age)
-	if time.Since(g.started) < time.Minute {
-		since = g.started
-	}
-
-	owner, locked := g.Keys().Lock(identify.Canonical(stream), false)
-	return locked && g.Keys().RevokedSince(owner, false, since)
-}
-
 // RefusesAll reports whether the rules admit no client to a stream, not even one with a stream key.
 func (g *Guard) RefusesAll(stream lb.Stream, publish bool) bool {
 	list := g.policy.Load().of(publish)

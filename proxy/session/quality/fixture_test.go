@@ -40,8 +40,8 @@ type peer struct {
 	log   proxytest.Log
 
 	// Guarded by fleet.mu.
-	events           []Change
-	silent, outdated bool
+	events []Change
+	silent bool
 }
 
 func newFleet(t *testing.T, names ...string) *fleet {
@@ -88,18 +88,15 @@ func (p *peer) verdictsHeard() (heard []Verdict) {
 
 func (p *peer) ask(_ context.Context, q Question, _ ...lb.Stream) (answers []Answer, gaps Gaps) {
 	for _, other := range p.fleet.peers {
-		var silent, outdated bool
+		var silent bool
 		p.fleet.locked(func() {
 			p.fleet.questions++
 			silent = other.silent
-			outdated = other.outdated
 		})
 		switch {
 		case other == p:
 		case silent:
 			gaps.Silent = append(gaps.Silent, other.config.Node)
-		case outdated:
-			gaps.Outdated = append(gaps.Outdated, other.config.Node)
 		default:
 			a := overWire(p.fleet.t, other.Answer(overWire(p.fleet.t, q)))
 			a.Peer = other.config.Node

@@ -88,8 +88,8 @@ func (m *Monitor) Inspect(ctx context.Context, name lb.Stream) (Report, error) {
 
 func notFound(name lb.Stream, gaps Gaps) error {
 	err := fmt.Errorf("live stream %s: %w", name.Short(), lb.ErrNotFound)
-	if lacking := slices.Concat(gaps.Silent, gaps.Outdated); len(lacking) > 0 {
-		return fmt.Errorf("%w; no answer from %s", err, nameSome(lacking))
+	if len(gaps.Silent) > 0 {
+		return fmt.Errorf("%w; no answer from %s", err, nameSome(gaps.Silent))
 	}
 	return err
 }
@@ -102,7 +102,7 @@ func (m *Monitor) askAll(ctx context.Context, q Question, about ...lb.Stream) (a
 		answers, gaps = m.config.Ask(ctx, q, about...)
 	}
 	gaps.Silent = append([]string{}, gaps.Silent...) // never null in JSON
-	gaps.Outdated = append([]string{}, gaps.Outdated...)
+	gaps.Outdated = []string{}
 	return append([]Answer{<-own}, answers...), gaps
 }
 
@@ -169,8 +169,6 @@ func (m *Monitor) withoutOwner(name lb.Stream, all []Part, gaps Gaps) Finding {
 		return findingf(CannotTell, "Cannot tell: no peer that answers has the publisher, and %s did not answer. Look at that peer first.", nameSome(gaps.Silent))
 	case viewers.Verdict.IsTrouble():
 		return viewers
-	case len(gaps.Outdated) > 0:
-		return findingf(Unmeasured, "The publisher is not measured, because %s runs an older release.", nameSome(gaps.Outdated))
 	default:
 		return findingf(Unmeasured, "The publisher has only just come or gone. Ask again in a moment.")
 	}

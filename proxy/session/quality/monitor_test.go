@@ -213,8 +213,6 @@ func TestAnswerSaysWhatItLacks(t *testing.T) {
 		b := f.peers[1]
 		a.publish("cam", "rtmp")
 		pass(3 * time.Second)
-		f.locked(func() { a.outdated = true })
-		requireVerdict(t, b.inspect("cam"), Unmeasured, "a runs an older release")
 		f.locked(func() { a.silent = true })
 		requireVerdict(t, b.inspect("cam"), CannotTell, "a did not answer")
 		if l := b.List(t.Context(), Filter{}); !slices.Equal(l.Silent, []string{"a"}) {

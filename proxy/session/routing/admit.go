@@ -84,6 +84,9 @@ func (g *gate) decide(ctx context.Context, id uint64, req proxy.Request) (p verd
 	asked := req
 
 	req, grant, asksHooks, err := g.applyRules(req, g.rules.Check) //nolint:contextcheck // it waits a second at most
+	if err == nil && lacksMark(&req, grant) && g.audience(req.Stream) != access.Everyone {
+		return p, proxy.ErrEdgeTooOld
+	}
 	if err == nil && !req.Publish && g.checkPassage(&req) != nil {
 		err = g.awaitPassage(ctx, &req)
 		if err == nil { // it may be another show by now
@@ -122,6 +125,14 @@ func (g *gate) decide(ctx context.Context, id uint64, req proxy.Request) (p verd
 	p.show = at
 
 	return p, withRemedy(&req, err)
+}
+
+// lacksMark reports whether a request is the pull of an edge with a token, and should have an [access.PullMark] but has none.
+func lacksMark(req *proxy.Request, grant proxy.Grant) bool {
+	isPullByToken := grant.By == proxy.ByEdge && grant.Edge != "" && req.AtEdge == nil
+	isNewStream := req.Permit == nil && !req.Kind.IsPolled() && req.File == ""
+
+	return isPullByToken && isNewStream && access.PullMarkOf(req.Query).Edge == ""
 }
 
 // applyRules widens a request to all that it may mean, and checks that. asksHooks means that those come next.

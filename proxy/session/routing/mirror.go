@@ -3,7 +3,6 @@ package routing
 import (
 	"context"
 	"errors"
-	"time"
 
 	"srsx/lb"
 	"srsx/proxy"
@@ -18,7 +17,6 @@ type Running struct {
 	Movable     bool                 `json:",omitempty"` // see proxy.Request
 	Protocol    lb.Protocol          `json:",omitempty"`
 	Credentials sessions.Credentials `json:",omitempty"`
-	KeyIDs      []string             `json:",omitempty"` // all that earlier releases know of a grant
 
 	// To check a viewer again for the next show.
 	Show, Host, Query, Bearer, Page string `json:",omitempty"`
@@ -27,10 +25,6 @@ type Running struct {
 func (s *Running) grant() proxy.Grant {
 	grant := s.Grant
 	grant.Stream = s.Stream
-	if grant.By == "" && len(s.KeyIDs) == 1 { // several are a guess
-		grant.By = proxy.ByStreamKey
-		grant.KeyID = s.KeyIDs[0]
-	}
 	return grant
 }
 
@@ -42,9 +36,6 @@ func (r *Router) Running() []Running {
 		running[i] = Running{
 			Info: e.Info(), Movable: e.Request.Movable, Protocol: e.Request.Protocol, Credentials: e.Credentials,
 			Show: e.Permit().Show(), Host: e.Request.Host, Query: e.Request.Query, Bearer: e.Request.Bearer, Page: e.Request.Page,
-		}
-		if e.Grant().KeyID != "" {
-			running[i].KeyIDs = []string{e.Grant().KeyID}
 		}
 		if lease, held := e.Lease(); held {
 			running[i].Placement = lease.Placement
@@ -60,7 +51,6 @@ type Mirror struct {
 	ctx     context.Context //nolint:containedctx // returned by Context
 	router  *Router
 	forward func(lb.Event)
-	created time.Time
 }
 
 // Mirror adds a mirror, which the caller must close, or returns [proxy.ErrShutdown]. The mirror
@@ -82,7 +72,7 @@ func (r *Router) Mirror(s Running, forward func(lb.Event)) (*Mirror, error) {
 			Entry:     sessions.Entry{ID: s.ID, Request: req, Credentials: s.Credentials, Started: s.Started, Cancel: cancel},
 			connector: &r.connector,
 		},
-		ctx: ctx, router: r, forward: forward, created: time.Now(),
+		ctx: ctx, router: r, forward: forward,
 	}
 	m.Owner = m
 	m.SetPermit(proxy.IssuePermit(s.grant(), s.Publish, s.Show))

@@ -248,9 +248,7 @@ func (r *Router) overdue(among []*sessions.Entry) (due []renewal) {
 			shows[e.Request.Stream] = latest
 		}
 
-		mirror, isMirror := e.Owner.(*Mirror)
-		isOfEarlierRelease := isMirror && e.Permit().Show() == "" && latest.Began.Before(mirror.created)
-		if r.needsRenewal(e, latest.ID) && !isOfEarlierRelease {
+		if r.needsRenewal(e, latest.ID) {
 			due = append(due, renewal{Entry: e, show: latest.ID})
 		}
 	}

@@ -107,16 +107,6 @@ func (c *connector) checkShowOf(stream lb.Stream, own show.ID) error {
 	}
 }
 
-// checkShow knows no show of an encoder that an earlier release has admitted, but only that it began before the mirror.
-func (m *Mirror) checkShow() error {
-	isOfEarlierRelease := m.Request.Publish && m.ownShow() == ""
-	if isOfEarlierRelease && m.connector.config.Shows.Latest(m.Request.Stream).Began.Before(m.created) {
-		return nil
-	}
-
-	return m.route.checkShow()
-}
-
 // checkEncoder is checkShow for a session or a mirror.
 func checkEncoder(e *sessions.Entry) error {
 	return e.Owner.(interface{ checkShow() error }).checkShow() //nolint:errcheck // the table holds nothing else

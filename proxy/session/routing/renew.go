@@ -153,7 +153,7 @@ func (r *Router) checkAgain(ctx context.Context, e *sessions.Entry, aliases []lb
 }
 
 // renewPull has an edge outside the cluster check its viewers. One without a token cannot be asked. Its pull ends, and
-// it checks them before the next one. An earlier release sends no mark, and would only connect again.
+// it checks them before the next one. An edge of another cluster sends no mark, and would only connect again.
 func (r *Router) renewPull(ctx context.Context, pull renewal) error {
 	req := &pull.Request
 	if !r.gate.hooksGuardPlaying() && r.gate.rules.Audience(req.Stream) == access.Everyone {

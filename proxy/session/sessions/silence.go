@@ -28,8 +28,7 @@ func (e *Entry) Silence(now time.Time) time.Duration {
 // Credentials is a digest of what a publisher shows the origin, such as its token. Peers exchange it.
 type Credentials string
 
-// AnyCredentials match all others. They stand for a publisher that this peer has authenticated, or
-// whose peer runs a release that keeps none.
+// AnyCredentials match all others. They stand for a publisher that this peer has authenticated.
 const AnyCredentials Credentials = ""
 
 // Match reports whether a publisher with c may replace one with other.

@@ -122,7 +122,7 @@ func (r *Register) MayLinger(stream lb.Stream, isPublished bool) bool {
 		return true
 	case r.IsClosed(stream):
 		return r.HadEncoderLately(stream) && (!f.isLongClosed() || !hasFedLatest)
-	case isPublished && time.Since(latest.Began) > startTime: // release 0.6.0 notes no feed, and the log may fail to take one
+	case isPublished && time.Since(latest.Began) > startTime: // the log may fail to take a feed
 		return false
 	default:
 		return !f.isLongClosed() && !hasFedLatest && time.Since(latest.Began) < orphanTime

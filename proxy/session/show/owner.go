@@ -40,7 +40,7 @@ func (r *Register) HasOtherEncoder(stream lb.Stream, encoder string) (isOther, i
 }
 
 // HasUnknownEncoder reports whether this peer knows the latest show of a guarded stream, but not whose it is.
-// The log may have missed that, and release 0.6.0 does not note it.
+// The log may have missed that, and the stored rows of release 0.6.0 lack it.
 func (r *Register) HasUnknownEncoder(stream lb.Stream) bool {
 	return r.Latest(stream).ID != "" && r.IsGuarded(stream) && r.stateOf(keyOf(stream)).phase == ""
 }

@@ -188,18 +188,6 @@ func (k Keys) IsRevoked(id string) bool {
 	return tables.LastRevision(keyTable, id) > 0
 }
 
-// RevokedSince reports whether a key of a canonical stream's direction was revoked after a time within
-// the last week. It reads that direction's tombstones.
-func (k Keys) RevokedSince(stream lb.Stream, publish bool, since time.Time) bool {
-	for tombstone := range k.store.Tables().ScanDeleted(indexTable, indexOf(stream, publish, "")) {
-		if tombstone.Written().After(since) {
-			return true
-		}
-	}
-
-	return false
-}
-
 // Changed returns a channel that is closed when the next key is created or revoked.
 func (k Keys) Changed() <-chan struct{} {
 	if k.store == nil {

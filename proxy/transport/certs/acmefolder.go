@@ -17,8 +17,8 @@ import (
 	"golang.org/x/crypto/acme/autocert"
 )
 
-// folder is the directory with the ACME data. Its layout is that of autocert's cache, because peers
-// of releases that use autocert may share it. The file NAME has a domain's ECDSA key and chain.
+// folder is the directory with the ACME data. Its layout is that of autocert's cache, because
+// earlier releases have stored it so. The file NAME has a domain's ECDSA key and chain.
 type folder string
 
 const (

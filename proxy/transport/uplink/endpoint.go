@@ -8,7 +8,7 @@
 //	10.0.0.1:1935+tls=proxy.example.com  TLS, verified against the name that led to this address
 //
 // The mark is part of the port, and so of the replicated state. Every peer obeys it, whatever its own
-// configuration says. Code that does not know it, such as an older release, finds an invalid port and
+// configuration says. Code that does not know it finds an invalid port and
 // connects nowhere. A scheme would not do that: "http://tls://host" is a valid URL of the host "tls".
 package uplink
 

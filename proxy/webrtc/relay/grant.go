@@ -10,8 +10,7 @@ import (
 
 // Media outlives the peer that has admitted it, and then the ufrag is all that is left. It has no room for a
 // grant. But a stream key names its stream, so the start of the key's ID takes the place of the stream's hash.
-// A preview has the inverse of that hash, and the start of its token's digest. Earlier releases find no stream by
-// either, and ask their peers.
+// A preview has the inverse of that hash, and the start of its token's digest.
 
 // RouteOf returns the route of an admitted client.
 func RouteOf(origin fingerprint.Short, stream lb.Stream, publish bool, grant proxy.Grant) Route {
@@ -46,9 +45,6 @@ func (r *Relay) grantOf(t Ticket, route Route) proxy.Grant {
 func (t *Ticket) grant() proxy.Grant {
 	grant := t.Grant
 	grant.Stream = t.Stream
-	if grant.By == "" && grant.KeyID != "" {
-		grant.By = proxy.ByStreamKey
-	}
 	return grant
 }
 

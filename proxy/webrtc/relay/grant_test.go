@@ -27,7 +27,7 @@ func TestUfragAloneTellsTheStreamKey(t *testing.T) {
 			}
 
 			ticket := b.ticket(publish)
-			ticket.Grant = proxy.Grant{KeyID: created.ID}
+			ticket.Grant = proxy.Grant{By: proxy.ByStreamKey, KeyID: created.ID}
 			route := RouteOf(ticket.Incarnation.Short(), stream, publish, ticket.Grant)
 			ticket.Ufrag, ticket.Password = key.Make(route, time.Now().Add(time.Hour))
 			return ticket

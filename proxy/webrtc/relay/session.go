@@ -14,7 +14,7 @@ import (
 
 // Ticket holds everything needed to relay one session. Peers exchange it as JSON.
 type Ticket struct {
-	proxy.Grant // earlier releases read and write only its KeyID
+	proxy.Grant
 
 	// ID is the origin's first ufrag. It survives ICE restarts.
 	ID string `json:"id"`

@@ -62,7 +62,7 @@ func (r *Viewer) IsLinked() bool {
 	switch {
 	case !r.Hinted:
 		return false
-	case r.predatesGuard(), r.predatesRevocation(), r.hasExpired():
+	case r.predatesGuard(), r.hasExpired():
 		return false
 	case r.isListed(), link.IsOwnFile(r.Stream, r.URL.Path):
 		return true

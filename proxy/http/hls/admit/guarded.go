@@ -2,7 +2,6 @@ package admit
 
 import (
 	"net/url"
-	"time"
 
 	"srsx/lb"
 	"srsx/proxy"
@@ -43,17 +42,6 @@ func (r *Viewer) revocable() string {
 // predatesGuard reports whether the link of a guarded segment was made while its stream was open to all.
 func (r *Viewer) predatesGuard() bool { return r.Hint.Public && !r.IsPlaylist && r.IsGuarded() }
 
-// predatesRevocation reports whether a segment's link may be that of a revoked viewer, and is for a whole
-// folder, as earlier releases make them.
-func (r *Viewer) predatesRevocation() bool {
-	rules := r.gate.Rules
-	if rules == nil || r.IsPlaylist || !r.Hint.OfFolder || r.Hint.Public {
-		return false
-	}
-
-	return rules.RevokedWithin(r.Stream, link.HintLifetime)
-}
-
 // hasExpired reports whether the link of a guarded segment is too old.
 func (r *Viewer) hasExpired() bool { return !r.Hint.Fresh && !r.IsPlaylist && r.IsGuarded() }
 
@@ -85,8 +73,6 @@ type Rules interface {
 	IsPublic(file string) bool
 	// NeedsStreamKey reports whether stream keys guard the viewers of a stream.
 	NeedsStreamKey(lb.Stream) bool
-	// RevokedWithin reports whether one of those keys was revoked that long ago or later.
-	RevokedWithin(lb.Stream, time.Duration) bool
 }
 
 // Credentials implements [link.Viewer].

@@ -27,6 +27,11 @@ func (e notAdmittedError) Unwrap() error { return e.error }
 // CheckShow returns nil if the viewer may get a response of a show. It asks the rules and hooks once for each show.
 // For a live media playlist, call CheckOnAir too.
 func (r *Viewer) CheckShow(of show.Show) error {
+	ignoresShows := r.IsPull() && r.Field(route.ShowField) == ""
+	if ignoresShows && r.IsGuarded() {
+		return notAdmittedError{proxy.ErrEdgeTooOld}
+	}
+
 	if r.isListedSegment() {
 		return r.checkListedSegment(of)
 	}
@@ -80,25 +85,19 @@ func (r *Viewer) HasPlaylistOf(of show.Show) bool {
 
 // CheckOnAir refuses the live playlist of a show that was over when the viewer came.
 func (r *Viewer) CheckOnAir(of show.Show) error {
-	if of.IsOver && r.IsGuarded() && (!r.isViewerOf(of) || r.isOlderEdge()) {
+	if of.IsOver && r.IsGuarded() && !r.isViewerOf(of) {
 		return errShowIsOver
 	}
 
 	return nil
 }
 
-// isOlderEdge reports whether the request is the pull of a release that would give the playlist to new viewers too.
-func (r *Viewer) isOlderEdge() bool {
-	return r.IsPull() && r.Field(route.ShowField) == ""
-}
-
 func (r *Viewer) isListedSegment() bool { return r.Hinted && !r.IsPlaylist && r.IsLinked() }
 
 // checkListedSegment asks no rule or hook, because the link is all that such a request has.
 func (r *Viewer) checkListedSegment(of show.Show) error {
-	// A link without a show is from before the first one that is known, or from an edge of an earlier release.
-	// That has sealed the link of its upstream, which has checked it.
-	predatesShows := r.Hint.Show == "" && of.ID != "" && !link.HasHint(r.Hint.Query) && r.IsGuarded()
+	// A link without a show is from before the first one that is known.
+	predatesShows := r.Hint.Show == "" && of.ID != "" && r.IsGuarded()
 
 	if predatesShows || r.Hint.Show.Precedes(of.ID) {
 		return ErrOtherShow

@@ -180,7 +180,7 @@ func (r *Viewer) firstRequest() (play proxy.Request, coversFile bool) {
 	if r.Hinted {
 		// A fresh hint proves that a peer has admitted the viewer. Its URL may have no token.
 		play = r.PlayRequest(r.Stream)
-		if r.Hint.Fresh && !r.predatesGuard() && !r.predatesRevocation() {
+		if r.Hint.Fresh && !r.predatesGuard() {
 			play.Permit = proxy.LinkPermit(r.Stream)
 		}
 

@@ -105,11 +105,10 @@ type playlist struct {
 	parsed      weak.Pointer[view] // the last version, with only its window and its text
 	used        time.Time          // guarded by Tracker.mu: the last request
 
-	stream        lb.Stream
-	pace, target  time.Duration // of the last response
-	recorded      recorded
-	written       time.Time // when completeRecord last wrote
-	olderPeerSeen time.Time // when a peer without records last had viewers
+	stream       lb.Stream
+	pace, target time.Duration // of the last response
+	recorded     recorded
+	written      time.Time // when completeRecord last wrote
 
 	// See unseen.go.
 	watched   time.Time // until then, viewers of living peers have reloaded it without a break

@@ -117,9 +117,8 @@ func (p *playlist) isOnlyRecorded() bool {
 	return p.seen.Before(p.Began) && p.Next == p.recorded.own.Next
 }
 
-// withMarks adds none while a peer of an older release serves the playlist too. That would not list them.
 func (p *playlist) withMarks(n numbering, r *Request, fresh *view) (_ numbering, isNeeded bool) {
-	if p.recorded.lead.Run == 0 || time.Since(p.olderPeerSeen) < viewTTL {
+	if p.recorded.lead.Run == 0 {
 		return n, false
 	}
 

@@ -36,7 +36,6 @@ type numbering struct {
 
 	Former []formerRun `json:"former,omitempty"` // newest first
 
-	// Earlier releases drop these.
 	Began    time.Time `json:"began,omitzero"`   // when the run was first listed; zero for run 0
 	Marks    []int     `json:"marks,omitempty"`  // our numbers of the segments that get a discontinuity; see ladder.go
 	IsBeside bool      `json:"beside,omitempty"` // it has taken the numbers of a [neighbour]

@@ -1,7 +1,6 @@
 package continuity
 
 import (
-	"cmp"
 	"context"
 	"math"
 	"slices"
@@ -12,7 +11,7 @@ import (
 
 // The record does not change with each segment, and a dead origin cannot be asked. So only the peers know the last
 // playlist that players have seen, and a load balancer may send each request to another one. A peer asks them before it
-// proposes numbers, and when it gets a playlist's first viewer. Earlier releases have no record, and need the answers too.
+// proposes numbers, and when it gets a playlist's first viewer.
 
 const callPlaylist = group.Call[question, report](group.Playlist)
 
@@ -24,11 +23,10 @@ type question struct {
 // report is what a peer knows of a playlist.
 type report struct {
 	Numbering  numbering     `json:"numbering"`
-	RunAge     time.Duration `json:"run_age"`
-	EdgeAge    time.Duration `json:"edge_age,omitempty"`  // 0: unknown
-	WatchAge   time.Duration `json:"watch_age,omitempty"` // 0: the peer has no records
-	Window     *window       `json:"window,omitempty"`    // of the audience
-	Age        time.Duration `json:"age,omitempty"`       // of Window
+	EdgeAge    time.Duration `json:"edge_age,omitempty"` // 0: unknown
+	WatchAge   time.Duration `json:"watch_age,omitempty"`
+	Window     *window       `json:"window,omitempty"` // of the audience
+	Age        time.Duration `json:"age,omitempty"`    // of Window
 	IsPersonal bool          `json:"personal,omitempty"`
 }
 
@@ -80,10 +78,6 @@ func (t *Tracker) adopt(p *playlist, r Request, audience string, theirs report) 
 	}
 
 	now := time.Now()
-	if theirs.Numbering.Run > 0 && theirs.Numbering.Began.IsZero() {
-		theirs.Numbering.Began = now.Add(-theirs.RunAge)
-	}
-
 	if t.learn(p, theirs.Numbering) {
 		p.edge = time.Time{}
 		if theirs.EdgeAge > 0 {
@@ -91,12 +85,8 @@ func (t *Tracker) adopt(p *playlist, r Request, audience string, theirs report) 
 		}
 	}
 
-	age := cmp.Or(theirs.WatchAge, theirs.EdgeAge)
-	if watched := now.Add(-age); age > 0 && p.isSameRun(&theirs.Numbering) && watched.After(p.watched) {
+	if watched := now.Add(-theirs.WatchAge); p.isSameRun(&theirs.Numbering) && watched.After(p.watched) {
 		p.watched = watched
-	}
-	if theirs.WatchAge == 0 && theirs.Window != nil {
-		p.olderPeerSeen = now.Add(-theirs.Age)
 	}
 
 	w := theirs.Window
@@ -148,7 +138,7 @@ func (t *Tracker) answer(_ context.Context, q question) (report, error) {
 func (p *playlist) report(audience string) report {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	r := report{Numbering: p.numbering, RunAge: min(time.Since(p.began), time.Hour), IsPersonal: p.isPersonal.Load()}
+	r := report{Numbering: p.numbering, IsPersonal: p.isPersonal.Load()}
 	r.WatchAge = min(max(time.Since(p.watched), 1), math.MaxInt64/2)
 	if !p.edge.IsZero() {
 		r.EdgeAge = time.Since(p.edge)

@@ -11,7 +11,7 @@ import (
 // maxSavedViews bounds the last playlists that a hot restart passes on, in bytes by [window.size].
 const maxSavedViews = 32 << 20
 
-// savedPlaylist is a playlist in a hot restart. Earlier releases know only the report.
+// savedPlaylist is a playlist in a hot restart.
 type savedPlaylist struct {
 	report
 

@@ -24,8 +24,8 @@ import (
 const (
 	// hintTTL is the least time for which a hint is fresh: far longer than a playlist window. Expiries move in steps of it.
 	hintTTL = 6 * time.Hour
-	// HintLifetime is the longest time for which a hint is fresh.
-	HintLifetime = 2 * hintTTL
+	// hintLifetime is the longest time for which a hint is fresh.
+	hintLifetime = 2 * hintTTL
 )
 
 // A Hint is a signed query parameter that names the stream of a listed file and the origin that
@@ -39,10 +39,10 @@ type Hint struct {
 	// Located means that no playlist has made it: a search has found the file at that origin.
 	Located bool
 	// Strict is set where viewers need permission. The hint then opens only the files of [IsOwnFile]
-	// without a proof. Earlier releases add none for the other files of [IsNamedAfter].
+	// without a proof.
 	Strict bool
 	// Public means that the stream was open to all viewers when the hint was made, so the hint shows no
-	// admission. Earlier releases do not mark it.
+	// admission.
 	Public bool
 	// OfFolder is set by verify for a hint that is not sealed for one file.
 	OfFolder bool
@@ -61,7 +61,7 @@ const (
 	strictMark = 1         // in the last byte of the expiry, which is a multiple of 32 otherwise
 	publicMark = 2         // in the same byte
 
-	showSeparator = "@" // follows the show, which earlier releases take for a part of the run
+	showSeparator = "@" // follows the show
 )
 
 // Opens reports whether a proxy's hint needs no proof for a file of its folder.
@@ -124,7 +124,7 @@ func (h Hint) IsForOneFile() bool { return h.Fresh && !h.OfFolder && !h.Short }
 func (h Hint) head(id byte, now time.Time) []byte {
 	// The expiry moves in steps, so a file keeps its URI across reloads (RFC 8216 section 6.2.1).
 	// Players then fetch it once, and caches can store it.
-	expiry := now.Truncate(hintTTL).Add(HintLifetime)
+	expiry := now.Truncate(hintTTL).Add(hintLifetime)
 	head := binary.BigEndian.AppendUint32(append([]byte{id}, h.Origin[:]...), uint32(expiry.Unix())) // the expiry fits until 2106
 
 	if h.Strict {
@@ -179,6 +179,10 @@ func (k Key) Verify(encoded, file string, now time.Time) (h Hint, ok bool) {
 	id := k.id()
 	switch b[0] {
 	case id:
+		if head[hintHead-1]&publicMark == 0 { // a guarded link opens only one file
+			return Hint{}, false
+		}
+
 		scope = path.Dir(file)
 		h.OfFolder = true
 	case ^id:

@@ -19,8 +19,8 @@ func TestHintsAreBoundToKeyAndPath(t *testing.T) {
 	print := fingerprint.Of("o", lb.Incarnation{Server: "o", Service: "s", PID: "1"})
 	stream := lb.Stream{VHost: lb.DefaultVHost, App: "a/b", Name: "s"}
 	now := time.Now()
-	encoded := key.sign(Hint{Origin: print, Stream: stream}, "/live", now)
-	if got, ok := key.Verify(encoded, "/live/x", now); !ok || got != (Hint{Origin: print, Stream: stream, Fresh: true, OfFolder: true}) {
+	encoded := key.sign(Hint{Public: true, Origin: print, Stream: stream}, "/live", now)
+	if got, ok := key.Verify(encoded, "/live/x", now); !ok || got != (Hint{Origin: print, Stream: stream, Fresh: true, Public: true, OfFolder: true}) {
 		t.Errorf("verify = %+v, %v; want %x, %v, fresh", got, ok, print, stream)
 	}
 	changed := []byte(encoded)
@@ -34,6 +34,8 @@ func TestHintsAreBoundToKeyAndPath(t *testing.T) {
 		"a change":     {key, string(changed), "/live/x"},
 		"no end":       {key, encoded[:len(encoded)-2], "/live/x"},
 		"nothing":      {key, "", "/live/x"},
+
+		"a whole guarded folder": {key, key.sign(Hint{Origin: print, Stream: stream}, "/live", now), "/live/x"},
 	} {
 		if _, ok := c.key.Verify(c.encoded, c.uri, now); ok {
 			t.Errorf("a hint with %s is accepted", name)
@@ -50,14 +52,14 @@ func TestHintsAreStable(t *testing.T) {
 	key := Key{1}
 	stream := lb.Stream{VHost: "v", App: "a", Name: "n"}
 	start := time.Unix(0, 0).Add(1000 * hintTTL)
-	first := key.sign(Hint{Origin: fingerprint.Full{}, Stream: stream}, "/a", start)
+	first := key.sign(Hint{Public: true, Origin: fingerprint.Full{}, Stream: stream}, "/a", start)
 	for _, later := range []time.Duration{time.Second, time.Hour, hintTTL - time.Second} {
-		if key.sign(Hint{Origin: fingerprint.Full{}, Stream: stream}, "/a", start.Add(later)) != first {
+		if key.sign(Hint{Public: true, Origin: fingerprint.Full{}, Stream: stream}, "/a", start.Add(later)) != first {
 			t.Errorf("the hint differs %s later", later)
 		}
 	}
 	end := start.Add(hintTTL - time.Second)
-	if r, ok := key.Verify(key.sign(Hint{Origin: fingerprint.Full{}, Stream: stream}, "/a", end), "/a/x", end.Add(hintTTL)); !ok || !r.Fresh {
+	if r, ok := key.Verify(key.sign(Hint{Public: true, Origin: fingerprint.Full{}, Stream: stream}, "/a", end), "/a/x", end.Add(hintTTL)); !ok || !r.Fresh {
 		t.Error("a hint made at the end of a step lives shorter than hintTTL")
 	}
 }
@@ -67,7 +69,7 @@ func TestExpiredHintStillNamesItsStream(t *testing.T) {
 	key := Key{1}
 	stream := lb.Stream{VHost: "v", App: "a", Name: "n"}
 	now := time.Now()
-	r, ok := key.Verify(key.sign(Hint{Origin: fingerprint.Full{1}, Stream: stream}, "/a", now), "/a/x", now.Add(100*hintTTL))
+	r, ok := key.Verify(key.sign(Hint{Public: true, Origin: fingerprint.Full{1}, Stream: stream}, "/a", now), "/a/x", now.Add(100*hintTTL))
 	if !ok || r.Fresh || r.Stream != stream {
 		t.Errorf("verify = %+v, %v; want the stream, not fresh", r, ok)
 	}
@@ -99,7 +101,7 @@ func TestHintKeyIsPersisted(t *testing.T) {
 
 func FuzzHint(f *testing.F) {
 	key := Key{1}
-	signed := key.sign(Hint{Origin: fingerprint.Full{}, Stream: lb.Stream{VHost: "v", App: "a", Name: "n"}}, "/", time.Unix(1, 0))
+	signed := key.sign(Hint{Public: true, Origin: fingerprint.Full{}, Stream: lb.Stream{VHost: "v", App: "a", Name: "n"}}, "/", time.Unix(1, 0))
 	f.Add(signed, "/x")
 	f.Add(signed+"\n", "/x")
 	f.Add(key.Seal(Hint{Stream: lb.Stream{VHost: "v", App: "a", Name: "n"}, Run: "1", Query: "a=b"}, "/x", time.Unix(1, 0)), "/x")
@@ -109,7 +111,7 @@ func FuzzHint(f *testing.F) {
 			return
 		}
 		// An accepted hint must equal its own re-encoding.
-		again := key.sign(Hint{Origin: r.Origin, Stream: r.Stream}, path.Dir(uri), time.Unix(1, 0))
+		again := key.sign(Hint{Public: true, Origin: r.Origin, Stream: r.Stream}, path.Dir(uri), time.Unix(1, 0))
 		if r.Run != "" {
 			again = key.Seal(r, uri, time.Unix(1, 0))
 		}
@@ -141,8 +143,6 @@ func TestSealedHintsAreForOneURI(t *testing.T) {
 	}
 }
 
-// Released peers produce these values.
-// Earlier releases take the show for a part of the run, and accept the hint.
 func TestSealedHintNamesItsShow(t *testing.T) {
 	key := Key{1}
 	for _, run := range []string{"", "abc.1"} {
@@ -155,15 +155,16 @@ func TestSealedHintNamesItsShow(t *testing.T) {
 	}
 }
 
+// Released peers produce these values.
 func TestHintFormatIsStable(t *testing.T) {
 	key := Key{1}
 	now := time.Unix(1e9, 0)
 	h := Hint{Origin: fingerprint.Full{2}, Stream: lb.Stream{VHost: "v", App: "a", Name: "n"}, Run: "7", Query: "q=1"}
-	signed := key.sign(Hint{Origin: h.Origin, Stream: h.Stream}, "/a", now)
+	signed := key.sign(Hint{Public: true, Origin: h.Origin, Stream: h.Stream}, "/a", now)
 	for got, want := range map[string]string{
-		signed:                        "AQIAAAAAAAAAO5tZwHYvYS9uXJjgR2VxnUCgClpkFXfVGA",
+		signed:                        "AQIAAAAAAAAAO5tZwnYvYS9u1PFEfukWsYnOQFsyqNXorw",
 		key.Seal(h, "/a/x1.ts", now):  "_gIAAAAAAAAAO5tZwBLb8qOrZjrLuLY6lmG12kc2qT9GJrhq3DOH4A",
-		key.Prove(signed, "/a/x1.ts"): "niARXXzhigwpOK4_Bt1AKg",
+		key.Prove(signed, "/a/x1.ts"): "xc7f3N3YJUJj3izIbUFmmA",
 	} {
 		if got != want {
 			t.Errorf("got %s; want %s", got, want)

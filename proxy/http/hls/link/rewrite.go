@@ -190,7 +190,7 @@ func isURI(name string) bool {
 }
 
 // Origins write new content under old names. So an edge adds a mark to the run in a file's hint, which
-// is part of the cache key. To earlier releases it is just another run.
+// is part of the cache key.
 const (
 	// ChangingMark is for a map or key. An encoder that returns with another size gets a new init.mp4,
 	// and the playlist need not show that.

@@ -86,7 +86,7 @@ func TestAllThatAHintDependsOnSeparatesVersions(t *testing.T) {
 			func() { in.Stream.VHost = "other" },
 			func() { in.Path = "/other/s.m3u8" },
 			func() { in.Hosts = nil },
-			func() { time.Sleep(HintLifetime / 2) },
+			func() { time.Sleep(hintLifetime / 2) },
 		} {
 			change()
 			if !requireOwn(t, &shared, in, "") {

@@ -17,8 +17,7 @@ import (
 )
 
 // A short hint takes the place of a hint in a long playlist. It is valid for one series of segments
-// that are named after their stream, so the path supplies the stream's name. Earlier releases ignore
-// it and find the stream by that name. A guarded stream has none.
+// that are named after their stream, so the path supplies the stream's name. A guarded stream has none.
 //
 // Its bytes: the period of hintTTL, the length of /app/name, the origin, the MAC, and then the
 // encrypted run, query and vhost, if there are any.

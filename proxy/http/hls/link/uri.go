@@ -207,7 +207,7 @@ func (r *Rewriter) reported(text string) string {
 }
 
 // showPrefix starts a parameter that tells an edge the show of a linked playlist. Each rendition may have its own.
-// All releases keep parameters of this name from the origin.
+// Peers keep parameters of this name from the origin.
 const showPrefix = HintParam + "=show."
 
 // admissionTo returns the show that the link to a playlist admits to, and the parameter for an edge. Both may be empty.

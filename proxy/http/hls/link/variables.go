@@ -11,7 +11,7 @@ import (
 )
 
 // variablePrefix starts a parameter that follows the hint of a variant and has one of the master's
-// variables, for IMPORT. All releases keep parameters of this name from the origin.
+// variables, for IMPORT. Peers keep parameters of this name from the origin.
 const variablePrefix = HintParam + "=."
 
 const (

@@ -49,7 +49,7 @@ type Summary struct {
 // Gaps names the peers that an answer lacks.
 type Gaps struct {
 	Silent   []string `json:"silent"`   // the peers that did not answer
-	Outdated []string `json:"outdated"` // the peers whose release does not measure health
+	Outdated []string `json:"outdated"` // always empty
 }
 
 // Filter selects the streams of a [List].
@@ -66,7 +66,7 @@ type List struct {
 	Total   int             `json:"total"`   // the number of streams that match, on all pages
 	Counts  map[Verdict]int `json:"counts"`  // the number of streams by verdict, whatever the filter for trouble
 
-	Clients *apiview.Clients `json:"clients,omitempty"` // how the clients of all streams fare, whatever the filters; absent from an older release
+	Clients *apiview.Clients `json:"clients,omitempty"` // how the clients of all streams fare, whatever the filters
 }
 
 // Report is all that is known about one stream.

@@ -15,9 +15,9 @@ const percent = (share) => `${rounded(100 * share)} %`;
 const bitRate = (bits) => rate(bits / 8);
 
 /** @type {(health: API.Health) => HTMLElement} */
-export function verdict({ verdict: code, trouble, live, text, silent, outdated }) {
+export function verdict({ verdict: code, trouble, live, text, silent }) {
   const tone = (trouble && 'bad') || (code === 'ok' && live && 'good') || 'idle';
-  const lacking = [...silent ?? [], ...outdated ?? []];
+  const lacking = silent ?? [];
   return h('p', { id: 'verdict', class: `verdict ${tone}` }, text, lacking.length > 0 && h('small', null, `No figures from ${lacking.join(', ')}.`));
 }
 

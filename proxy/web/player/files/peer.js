@@ -45,9 +45,7 @@ export function lookUp(stream) {
 // offerFor asks the peer for the addresses of a stream.
 /** @type {(stream: string, query: string, publish?: boolean) => Promise<Offer>} */
 export async function offerFor(stream, query, publish = false) {
-  const offer = await get(peer.consoleURL || '/', { stream, query, publish: String(publish) });
-  if (!offer.addresses) throw new Error('This peer has an older release. Load the page again.');
-  return offer;
+  return get(peer.consoleURL || '/', { stream, query, publish: String(publish) });
 }
 
 // guessOffer lets the page play while player.json does not answer. These addresses are never shown.
