@@ -9,7 +9,7 @@ import (
 var ErrFound = errors.New("the stream reached its origin without srsx, so it cannot move")
 
 // FoundHolder holds the placements of streams that reached their origin without srsx. It has no
-// lease. Older releases take it for a peer, so found streams need no new format.
+// lease.
 var FoundHolder = Holder{Peer: "(origin)"} //nolint:gochecknoglobals // a constant
 
 // Found reports whether the stream reached its origin without srsx. Such a stream cannot move.
@@ -54,25 +54,19 @@ func (c Adopt) apply(s *State) Result {
 	return s.hold(s.find(c.Stream), Place{Holder: FoundHolder, Publish: true})
 }
 
-// AdoptCommands returns the commands of a batch version that place a found stream, if it needs any.
-// Streams are found without an operator's action, so it avoids Adopt while a rollback is possible.
-func (s *State) AdoptCommands(stream Stream, o Origin, version uint8) []Command {
+// AdoptCommands returns the commands that place a found stream, if it needs any.
+func (s *State) AdoptCommands(stream Stream, o Origin) []Command {
 	r := s.find(stream)
 	accepts := s.Accepts(o.ID, o.Incarnation)
 	placed := r != nil && s.findOrigin(r.origin.id).State != Down
 	published := placed && r.publishing
 	copied := placed && len(r.origin.copies) > 0
-	place := Place{Stream: stream, Origin: o.ID, Incarnation: o.Incarnation, Holder: FoundHolder, Publish: true}
 	switch {
 	case o.State == Down, stream.tooLong(), published, copied:
 		return nil
 	case placed && r.origin.id == o.ID, !placed && accepts:
-		return []Command{place}
-	case accepts && s.version < CopiesVersion: // players are waiting on another origin
-		return []Command{Move{Stream: stream, To: o.ID, Incarnation: o.Incarnation}, place}
-	case version >= CopiesVersion:
-		return []Command{Adopt{Stream: stream, Origin: o.ID, Incarnation: o.Incarnation}}
+		return []Command{Place{Stream: stream, Origin: o.ID, Incarnation: o.Incarnation, Holder: FoundHolder, Publish: true}}
 	default:
-		return nil
+		return []Command{Adopt{Stream: stream, Origin: o.ID, Incarnation: o.Incarnation}}
 	}
 }

@@ -13,12 +13,8 @@ func (s *State) MergeLive(live *State) {
 	}
 	s.sequence = max(s.sequence, live.sequence)
 	s.now = max(s.now, live.now)
-	s.version = live.version
 	for item := range live.tables.All() {
 		s.tables.Merge(item)
-	}
-	if s.tables.Len() > 0 {
-		s.version = max(s.version, TablesVersion)
 	}
 	s.dropWorkInProgress()
 	for _, o := range live.origins {

@@ -6,30 +6,14 @@ import (
 	"time"
 )
 
-// BatchVersion is the newest batch format; all older ones are still read. A released format never
-// changes. A new command or field needs a new version, which is written only after every peer can
-// read it. All releases read FirstVersion.
+// BatchVersion is the format in which batches are written; all older ones are still read. A released format
+// never changes. A new command or field needs a new version, which one release learns to read and the next one writes.
 const (
-	BatchVersion  = TablesVersion
-	TablesVersion = 4 // adds WriteItems and MergeItem
-	CopiesVersion = 3 // adds AddCopy, StartCopy, DropCopy, Evacuate and Adopt
-	RunsVersion   = 2 // adds runs of Place commands
-	FirstVersion  = 1
+	BatchVersion  = tablesVersion
+	tablesVersion = 4 // adds WriteItems and MergeItem
+	copiesVersion = 3 // adds AddCopy, StartCopy, DropCopy, Evacuate and Adopt
+	firstVersion  = 1 // version 2 adds runs of Place commands
 )
-
-// VersionOf returns the oldest batch version that has all of the commands.
-func VersionOf(commands ...Command) uint8 {
-	version := uint8(FirstVersion)
-	for _, c := range commands {
-		switch {
-		case c.kind() >= kindWriteItems:
-			return TablesVersion
-		case c.kind() >= kindAddCopy:
-			version = CopiesVersion
-		}
-	}
-	return version
-}
 
 // AppendBatch appends the commands of one log entry to b:
 //
@@ -39,13 +23,13 @@ func VersionOf(commands ...Command) uint8 {
 //	count commands   see AppendCommands
 //
 // The encoding is deterministic.
-func AppendBatch(b []byte, version uint8, at time.Time, commands []Command) []byte {
-	return AppendCommands(AppendBatchHead(b, version, at, len(commands)), version, commands)
+func AppendBatch(b []byte, at time.Time, commands []Command) []byte {
+	return AppendCommands(AppendBatchHead(b, at, len(commands)), commands)
 }
 
 // AppendBatchHead appends the header of a batch of count commands.
-func AppendBatchHead(b []byte, version uint8, at time.Time, count int) []byte {
-	b = append(b, version)
+func AppendBatchHead(b []byte, at time.Time, count int) []byte {
+	b = append(b, BatchVersion)
 	b = binary.AppendUvarint(b, uint64(min(max(at.UnixMilli(), 0), maxMillis)))
 	return binary.AppendUvarint(b, uint64(count))
 }

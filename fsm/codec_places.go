@@ -5,7 +5,7 @@ import (
 )
 
 // Streams that are placed together usually share holder, vhost, app and origin, which
-// are five times as long as their names. Batch version 2 therefore encodes a run of
+// are five times as long as their names. A batch therefore encodes a run of
 // Place commands of one holder with each shared value written once:
 //
 //	kindPlaces           1 byte
@@ -18,8 +18,7 @@ import (
 //	  origin             uvarint, twice its number, plus 1 to publish;
 //	                     on first use followed by id and incarnation
 //
-// Runs are accepted in a batch of any version. The proposer may learn that all peers
-// support them before the leader does, and the leader writes the header.
+// Runs are accepted in a batch of any version, because stored logs have them under the header of version 1 too.
 
 // target is an origin as Place names it.
 type target struct {
@@ -27,14 +26,11 @@ type target struct {
 	incarnation Incarnation
 }
 
-// AppendCommands appends commands in the format of a batch version. The encoding does not depend on
+// AppendCommands appends commands to a batch. The encoding does not depend on
 // earlier commands of the batch, so a leader can concatenate proposals without decoding them.
-func AppendCommands(b []byte, version uint8, commands []Command) []byte {
+func AppendCommands(b []byte, commands []Command) []byte {
 	for len(commands) > 0 {
-		run := 1
-		if version >= RunsVersion {
-			run = countPlaces(commands)
-		}
+		run := countPlaces(commands)
 		if run > 1 {
 			b = appendPlaces(b, commands[:run])
 		} else {

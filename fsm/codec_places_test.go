@@ -17,7 +17,7 @@ func TestPlaceRunIsCompact(t *testing.T) {
 			Stream: named(name), Origin: OriginID(fmt.Sprintf("origin-%d", i%10)), Incarnation: incarnation("1"), Holder: peerA, Publish: i%2 == 0,
 		})
 	}
-	size := len(AppendBatch(nil, BatchVersion, epoch, places))
+	size := len(AppendBatch(nil, epoch, places))
 	if limit := names + 3*len(places) + 500; size > limit {
 		t.Errorf("%d placements take %d bytes; want %d at most", len(places), size, limit)
 	}

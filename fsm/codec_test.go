@@ -91,7 +91,7 @@ func everyLog() [][]Command {
 
 // logOf returns everyLog, and after it the commands that a version has added.
 func logOf(version uint8) [][]Command {
-	if version < CopiesVersion {
+	if version < copiesVersion {
 		return everyLog()
 	}
 	const generation = 28
@@ -107,7 +107,7 @@ func logOf(version uint8) [][]Command {
 		Evacuate{ID: "o2", Until: epoch.Add(time.Hour)},
 		Adopt{Stream: named("found"), Origin: "o2", Incarnation: incarnation("2")},
 	})
-	if version < TablesVersion {
+	if version < tablesVersion {
 		return log
 	}
 	return append(log, []Command{
@@ -124,14 +124,12 @@ func stamp(i int) time.Time { return epoch.Add(time.Duration(i) * time.Second) }
 func TestEveryCommandRoundTrips(t *testing.T) {
 	seen := make(map[kind]bool)
 	for i, batch := range logOf(BatchVersion) {
-		for version := VersionOf(batch...); version <= BatchVersion; version++ {
-			at, commands, err := DecodeBatch(AppendBatch(nil, version, stamp(i), batch))
-			if err != nil {
-				t.Fatal(err)
-			}
-			if !at.Equal(stamp(i)) || !reflect.DeepEqual(commands, batch) {
-				t.Errorf("DecodeBatch of version %d = %s, %+v; want %s, %+v", version, at, commands, stamp(i), batch)
-			}
+		at, commands, err := DecodeBatch(AppendBatch(nil, stamp(i), batch))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if !at.Equal(stamp(i)) || !reflect.DeepEqual(commands, batch) {
+			t.Errorf("DecodeBatch = %s, %+v; want %s, %+v", at, commands, stamp(i), batch)
 		}
 		for _, c := range batch {
 			seen[c.kind()] = true
@@ -150,7 +148,7 @@ func TestPutOriginEncodesOnlyRegistration(t *testing.T) {
 	o.WeightPinned = true
 	o.UpSince = epoch
 	o.DrainUntil = epoch
-	_, commands, err := DecodeBatch(AppendBatch(nil, BatchVersion, epoch, []Command{PutOrigin{Origin: o}}))
+	_, commands, err := DecodeBatch(AppendBatch(nil, epoch, []Command{PutOrigin{Origin: o}}))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -160,7 +158,7 @@ func TestPutOriginEncodesOnlyRegistration(t *testing.T) {
 }
 
 func TestDecodeBatchRefuses(t *testing.T) {
-	good := AppendBatch(nil, FirstVersion, epoch, []Command{Place{Stream: named("s"), Origin: "o", Holder: peerA, Publish: true}})
+	good := AppendBatch(nil, epoch, []Command{Place{Stream: named("s"), Origin: "o", Holder: peerA, Publish: true}})
 	for name, c := range map[string]struct {
 		bytes []byte
 		want  error
@@ -195,13 +193,13 @@ func TestDecodeBatchRefuses(t *testing.T) {
 	}
 }
 
-// Every released version must stay readable and be written byte for byte as before.
+// Every released version must stay readable, and the newest must be written byte for byte as before.
 func TestGoldenLogs(t *testing.T) {
-	for version := uint8(FirstVersion); version <= BatchVersion; version++ {
+	for version := uint8(firstVersion); version <= BatchVersion; version++ {
 		file := fmt.Sprintf("testdata/log-v%d.hex", version)
 		var lines []string
 		for i, batch := range logOf(version) {
-			lines = append(lines, hex.EncodeToString(AppendBatch(nil, version, stamp(i), batch)))
+			lines = append(lines, hex.EncodeToString(AppendBatch(nil, stamp(i), batch)))
 		}
 		if *update && version == BatchVersion {
 			if err := os.WriteFile(file, []byte(strings.Join(lines, "\n")+"\n"), 0o600); err != nil {
@@ -221,7 +219,7 @@ func TestGoldenLogs(t *testing.T) {
 			if err != nil || !at.Equal(stamp(i)) || !reflect.DeepEqual(commands, logOf(version)[i]) {
 				t.Errorf("batch %d of version %d = %s, %+v, %v; want %s, %+v", i, version, at, commands, err, stamp(i), logOf(version)[i])
 			}
-			if line != lines[i] {
+			if version == BatchVersion && line != lines[i] {
 				t.Errorf("batch %d of version %d is written\n%s; want\n%s", i, version, lines[i], line)
 			}
 		}
@@ -233,9 +231,7 @@ func TestGoldenLogs(t *testing.T) {
 
 func FuzzDecodeBatch(f *testing.F) {
 	for i, batch := range logOf(BatchVersion) {
-		for version := uint8(FirstVersion); version <= BatchVersion; version++ {
-			f.Add(AppendBatch(nil, version, stamp(i), batch))
-		}
+		f.Add(AppendBatch(nil, stamp(i), batch))
 	}
 	f.Add([]byte{BatchVersion + 1})
 	f.Fuzz(func(t *testing.T, b []byte) {
@@ -246,11 +242,9 @@ func FuzzDecodeBatch(f *testing.F) {
 			}
 			return
 		}
-		for version := uint8(FirstVersion); version <= BatchVersion; version++ {
-			again := AppendBatch(nil, version, at, commands)
-			if then, same, err := DecodeBatch(again); err != nil || !then.Equal(at) || !reflect.DeepEqual(same, commands) {
-				t.Errorf("decoded %x\nencoded %x\nwhich is %s, %+v, %v; want %s, %+v", b, again, then, same, err, at, commands)
-			}
+		again := AppendBatch(nil, at, commands)
+		if then, same, err := DecodeBatch(again); err != nil || !then.Equal(at) || !reflect.DeepEqual(same, commands) {
+			t.Errorf("decoded %x\nencoded %x\nwhich is %s, %+v, %v; want %s, %+v", b, again, then, same, err, at, commands)
 		}
 		NewState().Apply(1, at, commands...)
 	})

@@ -68,7 +68,6 @@ func (s *State) Apply(index uint64, at time.Time, commands ...Command) []Result 
 	s.changes = make([]Change, 0, 2*len(commands)) // one allocation for all results
 	for i, c := range commands {
 		s.sequence++
-		s.version = max(s.version, VersionOf(c))
 		from := len(s.changes)
 		results[i] = c.apply(s)
 		if to := len(s.changes); to > from {

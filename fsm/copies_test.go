@@ -13,42 +13,29 @@ func TestRecordStaysInItsSizeClass(t *testing.T) {
 	}
 }
 
-// An older release can take over by hot restart, or restore a backup, once nothing new is in use.
-func TestSnapshotReturnsToTheFirstFormat(t *testing.T) {
-	s := stateOf(CopiesVersion)
-	for _, c := range []Command{Ready{ID: "o2"}, Forget{Stream: named("late")}} {
-		if got := snapshotOf(t, s)[len(magic)]; got != CopiesVersion {
-			t.Errorf("format before %T = %d; want %d", c, got, CopiesVersion)
-		}
-		applyEach(s, c)
-	}
-	if got := snapshotOf(t, s)[len(magic)]; got != FirstVersion || s.Version() != CopiesVersion {
-		t.Errorf("format %d, version of the log %d; want %d, %d", got, s.Version(), FirstVersion, CopiesVersion)
-	}
-}
-
 func TestRestoreKeepsOnlyLiveCopies(t *testing.T) {
-	backup := stateOf(CopiesVersion)
+	backup := stateOf(copiesVersion)
 	backup.MergeLive(NewState())
-	if backup.oldestFormat() != FirstVersion || backup.Version() != FirstVersion {
+	if backup.copies > 0 || slices.ContainsFunc(backup.Origins(), func(o Origin) bool { return o.Evacuating }) {
 		t.Errorf("the backup's copies or drains continue: %+v, %+v", placements(backup), backup.Origins())
 	}
-	backup = stateOf(FirstVersion)
-	live := stateOf(CopiesVersion)
+	backup = stateOf(firstVersion)
+	live := stateOf(copiesVersion)
 	backup.MergeLive(live)
 	got, _ := backup.Placement(named("late"))
 	if want, _ := live.Placement(named("late")); got.Origin != want.Origin || !slices.Equal(got.Copies, want.Copies) || len(got.Copies) != 2 {
 		t.Errorf("restored %+v; want the origins of %+v", got, want)
 	}
-	if _, err := Restore(bytes.NewReader(snapshotOf(t, backup))); err != nil || backup.Version() != CopiesVersion {
-		t.Errorf("Restore = %v, version %d", err, backup.Version())
+	if _, err := Restore(bytes.NewReader(snapshotOf(t, backup))); err != nil {
+		t.Errorf("Restore = %v", err)
 	}
 }
 
 func TestOnlyRecoveryRepeatsAnEvacuation(t *testing.T) {
-	from := stateOf(CopiesVersion)
-	if imported, _ := NewState().ImportCommands(from); VersionOf(imported...) != FirstVersion {
-		t.Errorf("an older release cannot read the import %+v", imported)
+	from := stateOf(copiesVersion)
+	imported, _ := NewState().ImportCommands(from)
+	if slices.ContainsFunc(imported, func(c Command) bool { return c.kind() >= kindAddCopy }) {
+		t.Errorf("the import %+v repeats work in progress", imported)
 	}
 	s := NewState()
 	applyEach(s, s.RecoveryCommands(from, nil)...)

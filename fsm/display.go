@@ -39,7 +39,7 @@ func readable(part string) string {
 }
 
 // streamJSON is a stream in the messages between peers and processes. A JSON string holds only
-// UTF-8, so other names are repeated in Escaped, which older releases ignore.
+// UTF-8, so other names are repeated in Escaped.
 type streamJSON struct {
 	VHost, App, Name string
 	Escaped          string `json:",omitempty"`

@@ -20,8 +20,7 @@ type ItemWrite struct {
 // RemoveItems returns the command that removes items or tombstones without a trace, each unless it has
 // been written since. An old copy can bring them back, so it is only for those that have no effect any more.
 //
-// It is a write of revision 0. A release without removals refuses that as stale, keeps the rows, and goes
-// on following the log. An expiry therefore never stops an older peer or a downgrade.
+// It is a write of revision 0.
 func RemoveItems(items ...Item) *WriteItems {
 	c := &WriteItems{}
 	for _, item := range items {

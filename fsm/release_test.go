@@ -41,9 +41,6 @@ func TestApplyMatchesRelease(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !bytes.Equal(snapshotOf(t, s), snapshot) {
-		t.Error("snapshot differs from the release")
-	}
 	restored, err := Restore(bytes.NewReader(snapshot))
 	if err != nil {
 		t.Fatal(err)

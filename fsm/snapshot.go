@@ -1,34 +1,29 @@
 package fsm
 
 import (
-	"cmp"
 	"encoding/binary"
 	"fmt"
 	"hash/fnv"
 	"io"
-	"slices"
 )
 
-// SnapshotVersion is the newest snapshot format; all older ones are still read. It has the number
+// SnapshotVersion is the format in which snapshots are written; all older ones are still read. It has the number
 // of the batch version that introduced it, so there is no version 2.
-const SnapshotVersion = TablesVersion
+const SnapshotVersion = tablesVersion
 
 // The block types, in file order.
 const (
 	blockHead       = 'h'
 	blockOrigins    = 'o' // ordered by id
 	blockPlacements = 'p' // ordered by generation
-	blockCopies     = 'c' // ordered by stream; from CopiesVersion on
-	blockItems      = 'i' // from TablesVersion on
+	blockCopies     = 'c' // ordered by stream; from copiesVersion on
+	blockItems      = 'i' // from tablesVersion on
 	blockEnd        = 'e' // totals for the reader to verify
 )
 
 // Snapshot is an immutable copy of a state. Any number of goroutines may read it
 // while the state changes.
-type Snapshot struct {
-	view
-	version uint8 // format for WriteTo; 0: the oldest that holds the state
-}
+type Snapshot struct{ view }
 
 // Snapshot copies the state in constant time. The two share the B-tree's nodes
 // until the state modifies them. It must not run concurrently with itself.
@@ -37,30 +32,6 @@ func (s *State) Snapshot() *Snapshot {
 	snapshot.byStream = copyTree(s.byStream)
 	snapshot.tables = s.tables.Copy()
 	return snapshot
-}
-
-// ForVersion returns the snapshot in a format for peers that read batches up to a
-// version. A format before CopiesVersion omits copies and evacuations. Items are never
-// omitted, because they restrict access.
-func (s *Snapshot) ForVersion(batchVersion uint8) *Snapshot {
-	if batchVersion >= TablesVersion || s.tables.Len() > 0 {
-		return &Snapshot{view: s.view, version: TablesVersion}
-	}
-	if batchVersion < CopiesVersion {
-		return &Snapshot{view: s.view, version: FirstVersion}
-	}
-	return &Snapshot{view: s.view, version: CopiesVersion}
-}
-
-// oldestFormat lets an older release read a state that uses nothing new.
-func (v *view) oldestFormat() uint8 {
-	if v.tables.Len() > 0 {
-		return TablesVersion
-	}
-	if v.copies > 0 || slices.ContainsFunc(v.origins, func(o *originEntry) bool { return o.Evacuating }) {
-		return CopiesVersion
-	}
-	return FirstVersion
 }
 
 // Hash returns a digest that is equal for equal states on any peer.
@@ -79,26 +50,18 @@ func (v *view) Hash() uint64 {
 //	items       table, key, value, revision (version 4)
 //	end         origins, placements, index, sequence
 func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
-	version := cmp.Or(s.version, s.oldestFormat())
-	bw := newBlockWriter(w, version)
+	bw := newBlockWriter(w)
 	bw.payload = s.appendHead(bw.payload)
 	bw.flush(blockHead)
 	for _, o := range s.origins {
-		bw.payload = appendOrigin(bw.payload, &o.Origin)
-		if version >= CopiesVersion {
-			bw.payload = append(bw.payload, boolByte(o.Evacuating))
-		}
+		bw.payload = append(appendOrigin(bw.payload, &o.Origin), boolByte(o.Evacuating))
 		bw.endEntry(blockOrigins)
 	}
 	bw.flush(blockOrigins)
 	s.writeRows(bw)
 	bw.flush(blockPlacements)
-	if version >= CopiesVersion {
-		s.writeCopies(bw)
-	}
-	if version >= TablesVersion {
-		s.writeItems(bw)
-	}
+	s.writeCopies(bw)
+	s.writeItems(bw)
 	for _, n := range s.totals() {
 		bw.payload = binary.AppendUvarint(bw.payload, n)
 	}
@@ -154,11 +117,10 @@ func restore(from io.Reader) (*State, error) {
 		return nil, err
 	case version > SnapshotVersion:
 		return nil, fmt.Errorf("version %d: %w", version, ErrVersion)
-	case version != FirstVersion && version < CopiesVersion:
+	case version != firstVersion && version < copiesVersion:
 		return nil, fmt.Errorf("%w: version %d", ErrCorrupt, version)
 	}
 	s := NewState()
-	s.version = version
 	var rows rowReader
 	for previous := byte(0); previous != blockEnd; {
 		kind, payload, err := br.next()
@@ -171,16 +133,16 @@ func restore(from io.Reader) (*State, error) {
 		case kind == blockHead && previous == 0:
 			s.readHead(r)
 		case kind == blockOrigins && beforePlacements:
-			s.readOrigins(r)
+			s.readOrigins(r, version)
 		case kind == blockPlacements && previous != 0:
 			for r.text != "" {
 				rows.read(r, s)
 			}
-		case kind == blockCopies && version >= CopiesVersion:
+		case kind == blockCopies && version >= copiesVersion:
 			for r.text != "" {
 				s.readCopies(r)
 			}
-		case kind == blockItems && version >= TablesVersion && previous != 0:
+		case kind == blockItems && version >= tablesVersion && previous != 0:
 			s.readItems(r)
 		case kind == blockEnd && previous != 0:
 			s.checkTotals(r)
@@ -208,10 +170,10 @@ func (s *State) readHead(r *reader) {
 	}
 }
 
-func (s *State) readOrigins(r *reader) {
+func (s *State) readOrigins(r *reader, version uint8) {
 	for r.text != "" {
 		o := r.origin()
-		o.Evacuating = s.version >= CopiesVersion && r.bool()
+		o.Evacuating = version >= copiesVersion && r.bool()
 		if n := len(s.origins); n > 0 && s.origins[n-1].ID >= o.ID {
 			r.fail("origins out of order")
 		}

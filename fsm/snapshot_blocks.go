@@ -39,9 +39,9 @@ type blockWriter struct {
 	err     error
 }
 
-func newBlockWriter(w io.Writer, version byte) *blockWriter {
+func newBlockWriter(w io.Writer) *blockWriter {
 	bw := &blockWriter{w: w}
-	bw.put(append([]byte(magic), version))
+	bw.put(append([]byte(magic), SnapshotVersion))
 	return bw
 }
 

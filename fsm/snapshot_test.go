@@ -17,7 +17,7 @@ import (
 // everyState is the state after everyLog.
 func everyState(tb testing.TB) *State {
 	tb.Helper()
-	return stateOf(FirstVersion)
+	return stateOf(firstVersion)
 }
 
 // stateOf is the state after logOf.
@@ -82,7 +82,7 @@ func dueSet(s *State) map[Command]bool {
 }
 
 func TestSnapshotRestores(t *testing.T) {
-	for name, s := range map[string]*State{"empty": NewState(), "of every command": everyState(t), "with copies": stateOf(CopiesVersion), "with items": stateOf(TablesVersion)} {
+	for name, s := range map[string]*State{"empty": NewState(), "of every command": everyState(t), "with copies": stateOf(copiesVersion), "with items": stateOf(tablesVersion)} {
 		t.Run(name, func(t *testing.T) {
 			restored, err := Restore(bytes.NewReader(snapshotOf(t, s)))
 			if err != nil {
@@ -96,11 +96,11 @@ func TestSnapshotRestores(t *testing.T) {
 	}
 }
 
-// Every format must stay readable and must be written byte for byte as before.
+// Every format must stay readable, and the newest must be written byte for byte as before.
 func TestGoldenSnapshot(t *testing.T) {
-	checkGoldenSnapshot(t, FirstVersion)
-	checkGoldenSnapshot(t, CopiesVersion)
-	checkGoldenSnapshot(t, TablesVersion)
+	checkGoldenSnapshot(t, firstVersion)
+	checkGoldenSnapshot(t, copiesVersion)
+	checkGoldenSnapshot(t, tablesVersion)
 }
 
 func checkGoldenSnapshot(t *testing.T, version uint8) {
@@ -116,7 +116,7 @@ func checkGoldenSnapshot(t *testing.T, version uint8) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := strings.TrimSpace(string(golden)); got != now {
+	if got := strings.TrimSpace(string(golden)); version == SnapshotVersion && got != now {
 		t.Errorf("snapshot is\n%s; want\n%s", now, got)
 	}
 	b, err := hex.DecodeString(strings.TrimSpace(string(golden)))
@@ -173,7 +173,7 @@ func unsealed(tb testing.TB, snapshot []byte) []byte {
 // sealed is the inverse of unsealed. It accepts any input and adds valid framing.
 func sealed(b []byte) []byte {
 	var file bytes.Buffer
-	bw := newBlockWriter(&file, SnapshotVersion)
+	bw := newBlockWriter(&file)
 	for len(b) > 3 {
 		kind := b[0]
 		length := min(int(binary.LittleEndian.Uint16(b[1:])), len(b)-3)

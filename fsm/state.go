@@ -34,7 +34,6 @@ type State struct {
 	perVHost   map[string]int
 	perHolder  map[Holder]int
 
-	version uint8    // see Version
 	changes []Change // of the entry being applied
 }
 
@@ -44,7 +43,6 @@ func NewState() *State {
 		byStream: newTree(lessByStream), tables: NewTables(),
 		byExpiry:   newTree(lessByExpiry),
 		withCopies: newTree(lessByStream),
-		version:    FirstVersion,
 		perVHost:   make(map[string]int),
 		perHolder:  make(map[Holder]int),
 	}
@@ -53,9 +51,6 @@ func NewState() *State {
 // SkipTo numbers later commands above n. A log that can lose its tail uses it to
 // keep new generations above the lost ones.
 func (s *State) SkipTo(n uint64) { s.sequence = max(s.sequence, n) }
-
-// Version returns the batch version that a peer needs to follow the log of this state.
-func (s *State) Version() uint8 { return s.version }
 
 // LenIn returns the number of placements in a vhost.
 func (s *State) LenIn(vhost string) int { return s.perVHost[vhost] }

@@ -133,7 +133,7 @@ func TestReplayIsDeterministic(t *testing.T) {
 		for range 1 + random.IntN(30) {
 			batch = append(batch, randomCommand(random, one))
 		}
-		at, batch, err := DecodeBatch(AppendBatch(nil, BatchVersion, epoch.Add(time.Duration(random.Int64N(int64(OrphanAfter)))), batch))
+		at, batch, err := DecodeBatch(AppendBatch(nil, epoch.Add(time.Duration(random.Int64N(int64(OrphanAfter)))), batch))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -220,12 +220,7 @@ func (t Tables) Remove(item Item) bool {
 }
 
 // SetTables replaces the items of a state that follows no log, such as a backup, by a copy of t.
-func (s *State) SetTables(t Tables) {
-	s.tables = t.Copy()
-	if t.Len() > 0 {
-		s.version = max(s.version, TablesVersion)
-	}
-}
+func (s *State) SetTables(t Tables) { s.tables = t.Copy() }
 
 // Tables returns the items. The caller must not merge into them.
 func (v *view) Tables() Tables { return v.tables }

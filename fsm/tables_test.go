@@ -117,14 +117,3 @@ func TestNeitherBackupNorImportRevivesAnItem(t *testing.T) {
 		}
 	}
 }
-
-func TestNoFormatOmitsItems(t *testing.T) {
-	var file bytes.Buffer
-	if _, err := stateOf(TablesVersion).Snapshot().ForVersion(FirstVersion).WriteTo(&file); err != nil {
-		t.Fatal(err)
-	}
-	s, err := Restore(&file)
-	if err != nil || valueOf(s, "b") == "" {
-		t.Errorf("Restore = %v, or an item is missing", err)
-	}
-}

@@ -16,8 +16,7 @@ import (
 
 // The files beside that of the items, by their suffix.
 const (
-	// addressSuffix has the address of the items' log. It is a file of its own, so that older releases
-	// still read the items.
+	// addressSuffix has the address of the items' log.
 	addressSuffix = ".address"
 	asideSuffix   = ".unused"
 	// pendingSuffix has items that an older release has brought from another cluster, and not yet judged.
@@ -186,7 +185,7 @@ func (d *Disk) Rewrite(all fsm.Tables) error {
 	content = appendItems(content, slices.Collect(all.All()))
 	// A crash can only tear an appended frame. This empty one makes sure that damage to the items
 	// before it is never taken for that.
-	content = appendFrame(content, fsm.AppendBatch(nil, fsm.TablesVersion, time.Time{}, nil))
+	content = appendFrame(content, fsm.AppendBatch(nil, time.Time{}, nil))
 	if err := durable.WriteFile(d.path, content); err != nil {
 		return fmt.Errorf("save %s: %w", d.path, err)
 	}

@@ -134,7 +134,7 @@ func appendItems(b []byte, items []fsm.Item) []byte {
 		for i, item := range chunk {
 			commands[i] = fsm.MergeItem(item)
 		}
-		b = appendFrame(b, fsm.AppendBatch(nil, fsm.TablesVersion, time.Time{}, commands))
+		b = appendFrame(b, fsm.AppendBatch(nil, time.Time{}, commands))
 	}
 	return b
 }

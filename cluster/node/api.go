@@ -25,10 +25,6 @@ func (c *core) AwaitFuture(ctx context.Context, request func() raft.Future) erro
 	return c.futures.Do(ctx, func() error { return request().Error() })
 }
 
-// CommonVersion returns the newest version of batches that every member reads. The caller of Propose
-// must not exceed it.
-func (n *Node) CommonVersion() uint8 { return n.config.commonVersion() }
-
 // Now returns the timestamp that this peer would give to a new entry.
 func (n *Node) Now() time.Time { return n.clock.now() }
 

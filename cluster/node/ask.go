@@ -72,6 +72,6 @@ func (a *asker) handleAsk(ctx context.Context, from string, question []byte) ([]
 	if err != nil {
 		return appendError(nil, err), nil
 	}
-	// Older followers expect an index and a term before the answer. Zero means unknown.
+	// The format has two unused numbers before the answer.
 	return append([]byte{codeNone, 0, 0}, answer...), nil
 }

@@ -42,8 +42,6 @@ type Config struct {
 	// Alive reports whether a peer, which may be this one, seems to run. Only such replicas are in
 	// the replica tree. The default says yes.
 	Alive func(id string) bool
-	// CommonVersion returns the highest batch version that every member reads.
-	CommonVersion func() uint8
 
 	// Stalled reports the start and end of a disk stall. The node then calls Fence to cut or
 	// restore raft's connections, so that the others can elect a leader with a working disk.
@@ -145,17 +143,6 @@ func (c Config) name(id string) string {
 	}
 	return cmp.Or(c.NameOf(id), id)
 }
-
-func (c Config) commonVersion() uint8 {
-	if c.CommonVersion == nil {
-		return fsm.BatchVersion
-	}
-	return min(c.CommonVersion(), fsm.BatchVersion)
-}
-
-// entryVersion returns the version of an entry whose commands need no newer one. It stays below
-// fsm.CopiesVersion, so that a rollback is possible until such a command is used.
-func (c Config) entryVersion() uint8 { return min(c.commonVersion(), fsm.RunsVersion) }
 
 func (c Config) scale(d time.Duration) time.Duration { return d * time.Duration(c.Multiplier) }
 

@@ -18,8 +18,6 @@ var (
 	ErrFenced = errors.New("fenced off: disk stalled")
 	// ErrHalted means that this peer cannot decode a log entry and stopped applying before it.
 	ErrHalted = errors.New("halted at an unreadable log entry")
-	// ErrMixedVersions means that the members have no batch version in common.
-	ErrMixedVersions = errors.New("not understood by every member")
 	// ErrUnknownMember means that no server of that id is part of the cluster.
 	ErrUnknownMember = errors.New("not a member of the cluster")
 	// ErrNotFresh means that the server is too far behind, or did not answer.

@@ -189,7 +189,6 @@ func (f *failover) handleEndorse(ctx context.Context, from string, request []byt
 	if d.End() != nil {
 		return nil, malformed("endorsement request", from)
 	}
-	// The replicas of older releases ask too.
 	if !hasSuffrage(f.raft, from, raft.Voter) || !f.sawDeath(ctx, leader, term) || f.isElecting(term) {
 		return yesOrNo(false), nil
 	}

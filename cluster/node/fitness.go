@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -25,8 +24,6 @@ import (
 type trial struct {
 	reached int           // voters that have answered, with itself
 	took    time.Duration // until a majority had written; 0: none has
-
-	isOnlyWrite bool // 0.5.0 tells only the time of its last writes
 }
 
 // watchFitness also repeats the trials after this peer has given way, until it is fit again.
@@ -191,7 +188,7 @@ func (n *Node) isBeatenBy(ctx context.Context, id string) bool {
 		ownTimes = append(ownTimes, own.took)
 		theirTimes = append(theirTimes, theirs.took)
 		isSlower := slices.Min(ownTimes) >= max(slowCommit, 2*slices.Max(theirTimes))
-		reachesMore := theirs.reached < own.reached && !theirs.isOnlyWrite
+		reachesMore := theirs.reached < own.reached
 		if !isSlower || reachesMore {
 			return false
 		}
@@ -207,11 +204,8 @@ func (n *Node) askForTrial(ctx context.Context, id string) trial {
 
 	reply, _ := n.rpc.Call(ctx, id, kindTrial, []byte{opTrial})
 	d := &wire.Reader{Rest: reply}
-	t := trial{took: time.Duration(d.Uint())}
-	t.isOnlyWrite = d.End() == nil
-	t.reached = int(d.Uint())
 
-	return t
+	return trial{took: time.Duration(d.Uint()), reached: int(d.Uint())}
 }
 
 func (n *Node) trialTimeout() time.Duration {
@@ -233,7 +227,7 @@ func (n *Node) runTrial(ctx context.Context) (t trial, write time.Duration) {
 		}
 		return voter.ID, err
 	}) {
-		if err != nil && !errors.Is(err, ErrUnknownKind) { // a release before 0.5.0 has got the message too
+		if err != nil {
 			continue
 		}
 
@@ -268,7 +262,7 @@ func (n *Node) timeWrite(ctx context.Context) time.Duration {
 	return time.Since(began)
 }
 
-// opTrial, as the whole request, asks for a trial. Any other asks for one write, as the empty one of 0.5.0 does.
+// opTrial, as the whole request, asks for a trial. Any other asks for one write.
 const opTrial = 1
 
 func (n *Node) handleTrial(ctx context.Context, _ string, request []byte) ([]byte, error) {

@@ -82,25 +82,6 @@ func TestLeaderBehindASmallMTUGivesWay(t *testing.T) {
 	})
 }
 
-func TestSlowLeaderStaysAmongVotersThatKnowNoTrial(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		c := start(t, clustertest.Config{Voters: 3})
-		for _, p := range c.Followers() {
-			p.Unlearn(kindTrial)
-		}
-
-		leader := c.Leader()
-		leader.Disk().Slow(time.Second / 2)
-		propose(t, leader, putOrigin())
-		time.Sleep(20 * time.Second)
-
-		if c.Leader() != leader {
-			t.Error("the leader has taken the answers of older voters for silence")
-		}
-	})
-}
-
 // lagLog keeps the last warning that names a lagging voter.
 type lagLog struct{ last atomic.Value }
 

@@ -45,13 +45,11 @@ func decodeProposals(request []byte) ([]*proposal, error) {
 		return nil, err
 	}
 	for _, p := range proposals {
-		batch = fsm.AppendBatchHead(batch[:0], fsm.BatchVersion, time.Time{}, p.count)
+		batch = fsm.AppendBatchHead(batch[:0], time.Time{}, p.count)
 		batch = append(batch, p.encoded...)
-		_, commands, err := fsm.DecodeBatch(batch)
-		if err != nil {
+		if _, _, err := fsm.DecodeBatch(batch); err != nil {
 			return nil, err
 		}
-		p.version = fsm.VersionOf(commands...)
 	}
 	return proposals, nil
 }
@@ -62,7 +60,7 @@ func (pr *proposer) handlePropose(ctx context.Context, from string, request []by
 	if err != nil {
 		return nil, fmt.Errorf("proposals from %s: %w", from, err)
 	}
-	err = pr.mayPropose()
+	err = pr.unavailable()
 	if err == nil && !pr.leaders.isLeader() {
 		err = ErrNotLeader
 	}

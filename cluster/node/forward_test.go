@@ -13,9 +13,9 @@ import (
 
 func FuzzProposalsOfAPeer(f *testing.F) {
 	f.Add([]byte{})
-	f.Add(encodeProposals(encode([]fsm.Command{fsm.Forget{}, fsm.Ready{ID: "a"}, fsm.PeerGone{}}, fsm.BatchVersion, 1)))
-	f.Add(encodeProposals(encode([]fsm.Command{fsm.Forget{}, fsm.Ready{ID: "a"}}, fsm.BatchVersion, 1<<10)))
-	f.Add(encodeProposals(encode([]fsm.Command{fsm.Place{}, fsm.Place{Publish: true}}, fsm.BatchVersion, 1<<10)))
+	f.Add(encodeProposals(encode([]fsm.Command{fsm.Forget{}, fsm.Ready{ID: "a"}, fsm.PeerGone{}}, 1)))
+	f.Add(encodeProposals(encode([]fsm.Command{fsm.Forget{}, fsm.Ready{ID: "a"}}, 1<<10)))
+	f.Add(encodeProposals(encode([]fsm.Command{fsm.Place{}, fsm.Place{Publish: true}}, 1<<10)))
 	f.Fuzz(func(t *testing.T, request []byte) {
 		proposals, err := decodeProposals(request)
 		if err != nil {
@@ -33,7 +33,7 @@ func FuzzProposalsOfAPeer(f *testing.F) {
 			}
 		}
 		// Every peer must be able to decode an accepted proposal.
-		if _, read, err := fsm.DecodeBatch(encodeEntry(fsm.BatchVersion, time.UnixMilli(1), proposals)); err != nil || len(read) != commands {
+		if _, read, err := fsm.DecodeBatch(encodeEntry(time.UnixMilli(1), proposals)); err != nil || len(read) != commands {
 			t.Fatalf("DecodeBatch = %d commands, %v; want %d", len(read), err, commands)
 		}
 	})
@@ -70,7 +70,7 @@ func (r fixedReply) Call(context.Context, string, byte, []byte) ([]byte, error) 
 	return []byte(r.reply), nil
 }
 
-// Older releases send and expect an index and a term before the answer.
+// The last release sends and expects two numbers before the answer.
 func TestAnswerFormatIsFixed(t *testing.T) {
 	a := &asker{&core{raft: &fakeLeader{}, machine: newTestMachine()}}
 	a.leaders = &leaderTracker{core: a.core, current: Leadership{Leader: "self", Established: true}}
@@ -80,24 +80,10 @@ func TestAnswerFormatIsFixed(t *testing.T) {
 	}
 	a.rpc = fixedReply{reply: "\x00\x81\x01\x03answer"}
 	if answer, err := a.send(t.Context(), "leader", nil); err != nil || string(answer) != "answer" {
-		t.Errorf("answer of an older leader = %q, %v", answer, err)
+		t.Errorf("answer after other numbers = %q, %v", answer, err)
 	}
 	a.rpc = fixedReply{reply: "\x00\x01"}
 	if _, err := a.send(t.Context(), "leader", nil); !errors.Is(err, wire.ErrMalformed) {
 		t.Errorf("truncated answer = %v; want %v", err, wire.ErrMalformed)
-	}
-}
-
-// An older release must report such an entry as newer, and not as damaged.
-func TestEntryHasTheVersionOfItsNewestCommand(t *testing.T) {
-	own := encode([]fsm.Command{fsm.Ready{}, fsm.Evacuate{}}, fsm.RunsVersion, 1)
-	forwarded, err := decodeProposals(encodeProposals(own))
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, proposals := range [][]*proposal{own, forwarded} {
-		if got := encodeEntry(fsm.RunsVersion, time.Time{}, proposals)[0]; got != fsm.CopiesVersion {
-			t.Errorf("version = %d; want %d", got, fsm.CopiesVersion)
-		}
 	}
 }

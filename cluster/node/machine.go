@@ -126,8 +126,7 @@ func (m *machine) await(ctx context.Context, index uint64) error {
 	}
 }
 
-// Snapshot uses a version that all members read, because raft sends snapshots to lagging members. A
-// halted machine takes none: raft would label it with an index that it has not reached.
+// Snapshot fails on a halted machine: raft would label it with an index that the machine has not reached.
 func (m *machine) Snapshot() (raft.FSMSnapshot, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -135,7 +134,7 @@ func (m *machine) Snapshot() (raft.FSMSnapshot, error) {
 		return nil, m.halted
 	}
 	m.bytes.Store(0)
-	return snapshot{m.state.Snapshot().ForVersion(m.state.Version())}, nil
+	return snapshot{m.state.Snapshot()}, nil
 }
 
 // Restore also ends a halt, because the snapshot comes from a peer that got past the entry.

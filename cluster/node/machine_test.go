@@ -15,7 +15,7 @@ import (
 func newTestMachine() *machine { return newMachine(nopObserver{}, slog.New(slog.DiscardHandler)) }
 
 func commandEntry(index uint64) *raft.Log {
-	data := fsm.AppendBatch(nil, fsm.BatchVersion, time.UnixMilli(1), []fsm.Command{fsm.Forget{}})
+	data := fsm.AppendBatch(nil, time.UnixMilli(1), []fsm.Command{fsm.Forget{}})
 	return &raft.Log{Index: index, Term: 1, Data: data}
 }
 

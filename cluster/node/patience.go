@@ -15,7 +15,7 @@ import (
 // A leader that has lost its office by a timeout, and is back at once, was only busy. It tells the voters, and all of
 // them wait longer for a while. The end of a process needs no timeout, so it is noticed as fast as before.
 
-// announceFalseAlarm tells all voters, also this one. 0.6.0 does not know the request, and keeps its timeouts.
+// announceFalseAlarm tells all voters, also this one.
 func (n *Node) announceFalseAlarm(ctx context.Context) {
 	jobs.Signal(n.falseAlarms)
 

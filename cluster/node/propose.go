@@ -33,12 +33,12 @@ func (pr *proposer) Propose(ctx context.Context, commands ...fsm.Command) ([]fsm
 	if len(commands) == 0 {
 		return nil, nil
 	}
-	if err := pr.mayPropose(); err != nil {
+	if err := pr.unavailable(); err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	proposals := encode(commands, pr.config.entryVersion(), pr.config.EntrySize)
+	proposals := encode(commands, pr.config.EntrySize)
 	pr.queue.put(proposals...)
 	results := make([]fsm.Result, 0, len(commands))
 	for i, p := range proposals {
@@ -63,16 +63,6 @@ func withdraw(proposals []*proposal) bool {
 		all = p.stage.CompareAndSwap(stageQueued, stageWithdrawn) && all
 	}
 	return all
-}
-
-func (pr *proposer) mayPropose() error {
-	if err := pr.unavailable(); err != nil {
-		return err
-	}
-	if pr.config.entryVersion() < fsm.FirstVersion {
-		return fmt.Errorf("%w: batches of any version", ErrMixedVersions)
-	}
-	return nil
 }
 
 // batchEntries is the number of full entries in a batch. They share one disk write.
@@ -122,13 +112,12 @@ func (pr *proposer) append(batch []*proposal, release func()) {
 		future    raft.ApplyFuture
 	}
 	at := pr.clock.now()
-	version := pr.config.entryVersion()
 	slow := time.AfterFunc(slowCommit, func() { pr.wasSlow.Store(true) })
 	var entries []submitted
 	for rest := batch; len(rest) > 0; {
 		var entry []*proposal
 		entry, rest = nextEntry(rest, pr.config.EntrySize)
-		entries = append(entries, submitted{entry, pr.raft.Apply(encodeEntry(version, at, entry), requestTimeout)})
+		entries = append(entries, submitted{entry, pr.raft.Apply(encodeEntry(at, entry), requestTimeout)})
 	}
 	pr.futures.Start(func() {
 		defer release()
@@ -160,16 +149,15 @@ func nextEntry(proposals []*proposal, size int) (entry, rest []*proposal) {
 	return proposals, nil
 }
 
-func encodeEntry(version uint8, at time.Time, proposals []*proposal) []byte {
+func encodeEntry(at time.Time, proposals []*proposal) []byte {
 	commands := 0
 	size := 0
 	for _, p := range proposals {
 		commands += p.count
 		size += len(p.encoded)
-		version = max(version, p.version)
 	}
 	const head = 16 // bytes, at most
-	b := fsm.AppendBatchHead(make([]byte, 0, head+size), version, at, commands)
+	b := fsm.AppendBatchHead(make([]byte, 0, head+size), at, commands)
 	for _, p := range proposals {
 		b = append(b, p.encoded...)
 	}

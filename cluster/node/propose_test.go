@@ -1,10 +1,8 @@
 package node_test
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 	"sync"
@@ -248,101 +246,6 @@ func TestMinorityRefusesAndHeals(t *testing.T) {
 			t.Error("a refused proposal was applied")
 		}
 	})
-}
-
-func TestNewerCommandsWaitForEveryMember(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		var version uint8
-		c := start(t, clustertest.Config{Voters: 1, Tune: func(_ *clustertest.Peer, c *node.Config) {
-			c.CommonVersion = func() uint8 { return version }
-		}})
-		if _, err := c.Leader().Node.Propose(testContext(t), putOrigin()); !errors.Is(err, node.ErrMixedVersions) {
-			t.Errorf("Propose without a common version = %v; want ErrMixedVersions", err)
-		}
-		version = fsm.BatchVersion
-		propose(t, c.Leader(), putOrigin())
-	})
-}
-
-func TestLogUsesTheVersionThatAllMembersRead(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		version := uint8(fsm.FirstVersion)
-		var logs raft.LogStore
-		c := start(t, clustertest.Config{Voters: 1, Tune: func(_ *clustertest.Peer, c *node.Config) {
-			c.CommonVersion = func() uint8 { return version }
-			logs = c.Logs
-		}})
-		propose(t, c.Leader(), putOrigin())
-		for ; version <= fsm.BatchVersion; version++ {
-			commands := []fsm.Command{place(fmt.Sprint("a", version), "p"), place(fmt.Sprint("b", version), "p")}
-			propose(t, c.Leader(), commands...)
-			last, err := logs.LastIndex()
-			if err != nil {
-				t.Fatal(err)
-			}
-			var entry raft.Log
-			err = logs.GetLog(last, &entry)
-			if err != nil {
-				t.Fatal(err)
-			}
-			at, _, err := fsm.DecodeBatch(entry.Data)
-			if want := fsm.AppendBatch(nil, min(version, fsm.RunsVersion), at, commands); err != nil || !bytes.Equal(entry.Data, want) {
-				t.Errorf("with version %d in use the log has %x, %v; want %x", version, entry.Data, err, want)
-			}
-		}
-	})
-}
-
-// Raft sends snapshots to lagging members, which may run an older release.
-func TestSnapshotsKeepTheirVersionUntilANewerCommand(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		var snapshots raft.SnapshotStore
-		c := start(t, clustertest.Config{Voters: 1, Tune: func(_ *clustertest.Peer, c *node.Config) {
-			snapshots = c.Snapshots
-		}})
-		propose(t, c.Leader(), putOrigin())
-		want := uint8(fsm.FirstVersion)
-		id := fsm.OriginID("drained")
-		propose(t, c.Leader(), fsm.PutOrigin{Origin: fsm.Origin{ID: id}})
-		for _, command := range []fsm.Command{place("s", "p"), fsm.Evacuate{ID: id}, fsm.Ready{ID: id}} {
-			local := c.Leader().Node
-			propose(t, c.Leader(), command)
-			if err := local.SnapshotNow(testContext(t)); err != nil {
-				t.Fatal(err)
-			}
-			taken := newestSnapshot(t, snapshots)
-			if err := local.RestoreSnapshot(testContext(t), bytes.NewReader(save(t, c.Leader()))); err != nil {
-				t.Fatal(err)
-			}
-			restored := newestSnapshot(t, snapshots)
-			want = max(want, fsm.VersionOf(command))
-			if taken != want || restored != want {
-				t.Errorf("after %T snapshots are of version %d, restored ones of %d; want %d", command, taken, restored, want)
-			}
-		}
-	})
-}
-
-// newestSnapshot returns the version of the snapshot that raft would send.
-func newestSnapshot(t *testing.T, snapshots raft.SnapshotStore) uint8 {
-	t.Helper()
-	all, err := snapshots.List()
-	if err != nil || len(all) == 0 {
-		t.Fatalf("%d snapshots, %v", len(all), err)
-	}
-	_, content, err := snapshots.Open(all[0].ID)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer content.Close()
-	head := make([]byte, len("srsxsnap")+1)
-	if _, err := io.ReadFull(content, head); err != nil {
-		t.Fatal(err)
-	}
-	return head[len(head)-1]
 }
 
 func TestUnreadableEntryHalts(t *testing.T) {

@@ -17,7 +17,6 @@ import (
 type proposal struct {
 	encoded []byte // by fsm.AppendCommands
 	count   int
-	version uint8 // see fsm.VersionOf
 	// forwarded means that the proposal came from another peer.
 	forwarded bool
 	stage     atomic.Int32
@@ -51,17 +50,15 @@ func newProposal(encoded []byte, count int) *proposal {
 const entryCommands = 256
 
 // encode splits commands into proposals that each fit into an entry.
-func encode(commands []fsm.Command, version uint8, entrySize int) []*proposal {
+func encode(commands []fsm.Command, entrySize int) []*proposal {
 	if len(commands) <= entryCommands {
-		encoded := fsm.AppendCommands(nil, version, commands)
+		encoded := fsm.AppendCommands(nil, commands)
 		if len(encoded) <= entrySize || len(commands) == 1 {
-			p := newProposal(encoded, len(commands))
-			p.version = fsm.VersionOf(commands...)
-			return []*proposal{p}
+			return []*proposal{newProposal(encoded, len(commands))}
 		}
 	}
 	half := len(commands) / 2
-	return append(encode(commands[:half], version, entrySize), encode(commands[half:], version, entrySize)...)
+	return append(encode(commands[:half], entrySize), encode(commands[half:], entrySize)...)
 }
 
 // await returns the outcome. When ctx ends, a queued proposal is withdrawn, and a sent one has an

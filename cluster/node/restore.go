@@ -103,7 +103,7 @@ const generationGap = 1 << 32
 
 func (r *restorer) replaceState(ctx context.Context, state *fsm.State) error {
 	var backup bytes.Buffer
-	if _, err := state.Snapshot().ForVersion(state.Version()).WriteTo(&backup); err != nil {
+	if _, err := state.Snapshot().WriteTo(&backup); err != nil {
 		return err
 	}
 	size := backup.Len()
@@ -123,7 +123,7 @@ func (r *restorer) replaceState(ctx context.Context, state *fsm.State) error {
 func (r *restorer) appendEmpty(ctx context.Context) (index uint64, err error) {
 	var entry raft.ApplyFuture
 	err = r.AwaitFuture(ctx, func() raft.Future {
-		entry = r.raft.Apply(fsm.AppendBatchHead(nil, fsm.FirstVersion, time.Now(), 0), requestTimeout)
+		entry = r.raft.Apply(fsm.AppendBatchHead(nil, time.Now(), 0), requestTimeout)
 		return entry
 	})
 	if err != nil {
@@ -144,7 +144,7 @@ const backupPart = 256 << 10
 // sendBackup asks the leader to fetch and restore a state.
 func (r *restorer) sendBackup(ctx context.Context, leader string, state *fsm.State) (index uint64, err error) {
 	var backup bytes.Buffer
-	_, err = state.Snapshot().ForVersion(r.config.entryVersion()).WriteTo(&backup)
+	_, err = state.Snapshot().WriteTo(&backup)
 	if err != nil {
 		return 0, err
 	}

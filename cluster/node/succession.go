@@ -136,7 +136,7 @@ func (n *Node) whyLeft(ctx context.Context, former, next Leadership) string {
 
 	reason := n.succession.reasonOf(former.Term)
 	if former.Leader != n.self {
-		reply, _ := n.rpc.Call(ctx, former.Leader, kindWhyLeft, wire.AppendUints(nil, former.Term)) // 0.5.0 has no answer
+		reply, _ := n.rpc.Call(ctx, former.Leader, kindWhyLeft, wire.AppendUints(nil, former.Term))
 		reason = string(reply)
 	}
 

@@ -137,8 +137,7 @@ func (s *treeServer) handleSuspend(_ context.Context, from string, request []byt
 	return appendError(nil, err), nil
 }
 
-// renewSuspension is the replica's side. It fails if the leader refuses, is silent, or runs a
-// release without the tree.
+// renewSuspension is the replica's side. It fails if the leader refuses or is silent.
 func (t *treeFollower) renewSuspension(ctx context.Context, leader Leadership) error {
 	if err := t.unavailable(); err != nil {
 		return err

@@ -82,10 +82,10 @@ func (c fromLeaf) Call(ctx context.Context, to string, kind byte, request []byte
 	return c.RPC.Call(ctx, to, kind, request)
 }
 
-// olderRPC is the RPC of a release without the tree.
-type olderRPC struct{ node.RPC }
+// treelessRPC refuses the requests of the tree.
+type treelessRPC struct{ node.RPC }
 
-func (c olderRPC) Handle(kind byte, answer func(context.Context, string, []byte) ([]byte, error)) {
+func (c treelessRPC) Handle(kind byte, answer func(context.Context, string, []byte) ([]byte, error)) {
 	if kind != node.KindFetch && kind != node.KindSuspend {
 		c.RPC.Handle(kind, answer)
 	}
@@ -311,26 +311,26 @@ func TestReplicaThatIsKeptDirectCanVoteAtOnce(t *testing.T) {
 	})
 }
 
-func TestTreeFallsBackAmongOlderReleases(t *testing.T) {
+func TestTreeFallsBackWhenItsRequestsFail(t *testing.T) {
 	t.Parallel()
-	for name, isOlder := range map[string]func(number int) bool{
+	for name, refuses := range map[string]func(number int) bool{
 		"leader":  func(number int) bool { return number < treeVoters },
 		"parents": func(number int) bool { return number >= treeVoters && number < treeVoters+firstLevel },
 	} {
 		t.Run(name, func(t *testing.T) {
 			started := 0
-			older := func(_ *clustertest.Peer, c *node.Config) {
-				if isOlder(started) {
-					c.RPC = olderRPC{c.RPC}
+			tune := func(_ *clustertest.Peer, c *node.Config) {
+				if refuses(started) {
+					c.RPC = treelessRPC{c.RPC}
 				}
 				started++
 			}
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				tr := startTree(t, older)
+				tr := startTree(t, tune)
 				for i := range 8 {
 					time.Sleep(renewal / 4)
-					if took := tr.place(t, fmt.Sprint("older ", i), 1); took > 10*time.Millisecond {
+					if took := tr.place(t, fmt.Sprint("direct ", i), 1); took > 10*time.Millisecond {
 						t.Errorf("the leaf took %v on the fake clock; want it to wait for no timer", took)
 					}
 				}

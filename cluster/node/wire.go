@@ -20,7 +20,7 @@ const (
 	kindPoll      byte = 8  // to each voter: Node.Majority
 	kindRestore   byte = 9  // to the leader: Node.RestoreSnapshot
 	kindBackup    byte = 10 // from the leader: fetch a part of a backup
-	// 11 is reserved. Older leaders send it as a commit notice and ignore the refusal.
+	// 11 is reserved.
 	kindSuspend byte = 12 // to the leader: this replica fetches the log from a parent
 	kindFetch   byte = 13 // to a parent: committed entries
 
@@ -33,13 +33,13 @@ const (
 // ErrUnsent matches an [RPC] error if the peer cannot have seen the request.
 var ErrUnsent = errors.New("request not sent")
 
-// ErrUnknownKind from an [RPC] means that the peer has answered, but runs a release without this request.
-var ErrUnknownKind = errors.New("older release")
+// errReserved holds the place of a code that is not in use.
+var errReserved = errors.New("reserved error code")
 
 // wireErrors lists the errors that have a code, which is the position from 1. Only append to it.
 func wireErrors() []error {
 	return []error{
-		ErrNotLeader, ErrNoLeader, ErrUnknownOutcome, ErrClosed, ErrFenced, ErrHalted, ErrMixedVersions,
+		ErrNotLeader, ErrNoLeader, ErrUnknownOutcome, ErrClosed, ErrFenced, ErrHalted, errReserved,
 		ErrUnknownMember, ErrNotFresh, ErrHasState, ErrTooLarge,
 	}
 }

@@ -23,9 +23,6 @@ type nodeCalls struct{ *rpc.Exchange }
 
 func (c nodeCalls) Call(ctx context.Context, to string, kind byte, request []byte) ([]byte, error) {
 	reply, err := c.Exchange.Call(ctx, port.Target{ID: to}, kind, request)
-	if refusal, ok := errors.AsType[*rpc.CallError](err); ok && refusal.Code == rpc.CodeUnknownKind {
-		err = fmt.Errorf("%w: %w", node.ErrUnknownKind, err)
-	}
 	if errors.Is(err, rpc.ErrNotExecuted) {
 		return nil, fmt.Errorf("%w: %w", node.ErrUnsent, err)
 	}

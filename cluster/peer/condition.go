@@ -8,6 +8,7 @@ import (
 	"syscall"
 
 	"srsx/cluster/node"
+	"srsx/cluster/release"
 )
 
 // conditionError says why a peer cannot place streams or is not ready, and what to do about it.
@@ -87,6 +88,11 @@ func (c *condition) whyNoLeader() *conditionError {
 		return &conditionError{
 			errors.New("not in a cluster yet: " + reason),
 			"check -join or -retry-join, and -bootstrap-expect; run srsx doctor on the other peers",
+		}
+	}
+	for _, m := range c.gossip.TooOld() {
+		if c.isVoter(m.ID) {
+			return &conditionError{fmt.Errorf("%w: %w", node.ErrNoLeader, m.CheckRelease()), release.Remedy}
 		}
 	}
 	voters := c.census()

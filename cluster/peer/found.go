@@ -82,6 +82,9 @@ func (f *founder) foundingView() founding.View {
 	} else if name, id, ok := f.port.Caller(); ok {
 		v.Peers = append(v.Peers, founding.Peer{ID: name, Name: name, Cluster: id})
 	}
+	for _, m := range f.gossip.TooOld() { // gossip never lets this peer into their cluster
+		v.Peers = append(v.Peers, founding.Peer{ID: m.ID, Name: m.Name, Cluster: m.Cluster})
+	}
 	members := f.gossip.Members()
 	for _, m := range members {
 		if superseded(m, members) {

@@ -23,6 +23,9 @@ func (r *roster) admitsPeer(ctx context.Context, host netip.Addr, member string)
 	return r.gossip.AdmitsPeer(ctx, host, member)
 }
 
+// checkRelease keeps a member of an old release off the cluster port, whose handshake does not show the release.
+func (r *roster) checkRelease(id string) error { return r.gossip.CheckRelease(id) }
+
 // namedHosts returns the seeds of -join, and the servers that gossip has no record of.
 func (r *roster) namedHosts() []string {
 	hosts := slices.Clone(r.config.Join)

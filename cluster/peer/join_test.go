@@ -1,14 +1,12 @@
 package peer
 
 import (
-	"context"
 	"net"
 	"strings"
 	"testing"
 	"time"
 
 	"srsx/cluster/transport/keyring"
-	"srsx/fsm"
 	"srsx/test/kit/proxytest"
 	"srsx/test/kit/waittest"
 )
@@ -97,44 +95,4 @@ func TestStateSurvivesRestart(t *testing.T) {
 		again.shutDown(t)
 	}
 	baseline.Require(t)
-}
-
-func TestAbsentMemberOfAnOlderReleaseCounts(t *testing.T) {
-	t.Parallel()
-	a := start(t, "a", func(c *Config) {
-		c.Expect = 1
-		c.maxVersion = 1
-	})
-	waittest.Eventually(t, "a is a cluster", a.votes("a"))
-	newer := func(c *Config) {
-		seededBy(a)(c)
-		c.maxVersion = 2
-	}
-	b := start(t, "b", newer)
-	start(t, "c", newer)
-	waittest.Eventually(t, "all vote", b.votes("a", "b", "c"))
-	ctx, cancel := context.WithTimeout(t.Context(), proxytest.Timeout)
-	defer cancel()
-	if err := b.TransferLeadership(ctx, "b"); err != nil {
-		t.Fatal(err)
-	}
-	waittest.Eventually(t, "b leads", func() bool { return b.leading.reconciler.Load() != nil })
-	a.kill(t)
-	time.Sleep(2 * versionTTL) // let the cache expire
-	if inUse := b.versions.commandVersion(); inUse != 1 {
-		t.Errorf("version %d in use; want 1, which is all that the absent one reads", inUse)
-	}
-}
-
-func TestOlderReleaseMayJoinUntilCopiesAreUsed(t *testing.T) {
-	t.Parallel()
-	a := start(t, "a", func(c *Config) { c.Expect = 1 })
-	waittest.Eventually(t, "a is a cluster", a.votes("a"))
-	place(t, a, "s")
-	if got := a.versions.requiredVersion(); got > fsm.RunsVersion {
-		t.Errorf("a new member needs version %d after an ordinary placement", got)
-	}
-	if _, err := a.Propose(t.Context(), fsm.Evacuate{ID: "o"}); err != nil || a.versions.requiredVersion() != fsm.CopiesVersion {
-		t.Errorf("Propose = %v; a new member then needs version %d, want %d", err, a.versions.requiredVersion(), fsm.CopiesVersion)
-	}
 }

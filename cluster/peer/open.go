@@ -18,6 +18,7 @@ import (
 	"srsx/cluster/transport/keyring"
 	"srsx/cluster/transport/port"
 	"srsx/cluster/transport/rpc"
+	"srsx/fsm"
 )
 
 // Open recovers the state from disk and opens both ports. Call Serve next, and always finish with
@@ -25,8 +26,8 @@ import (
 func Open(ctx context.Context, config Config) (*Peer, error) {
 	config = config.withDefaults()
 	r := &roster{config: config, log: config.Log, opened: make(chan struct{})}
-	p := &Peer{roster: r, keys: keys{roster: r}, versions: versions{roster: r}}
-	p.leading = leading{roster: r, versions: &p.versions, leadership: make(chan node.Leadership, 1)}
+	p := &Peer{roster: r, keys: keys{roster: r}}
+	p.leading = leading{roster: r, leadership: make(chan node.Leadership, 1)}
 	p.remover = remover{roster: r, leading: &p.leading, left: make(chan struct{})}
 	p.events = eventLog{condition: &p.condition, members: make(map[string]memberState)}
 	p.second.known = make(chan struct{})
@@ -119,6 +120,7 @@ func (p *Peer) openPort(ctx context.Context, clusterID string) (err error) {
 	if err != nil {
 		return err
 	}
+	config.CheckNode = p.checkRelease
 	p.port, err = port.Listen(ctx, p.config.Listen, config)
 	if err != nil {
 		return fmt.Errorf("-cluster: %w", err)
@@ -136,7 +138,7 @@ func (p *Peer) openGossip(ctx context.Context, clusterID string) (err error) {
 	p.gossip, err = gossip.Open(ctx, gossip.Config{
 		Meta: gossip.Meta{
 			ID: p.id, Name: p.config.Name, Cluster: clusterID, ClusterAddr: addr, SystemAddr: p.config.SystemAddr,
-			Version: p.config.Version, Epoch: p.config.Epoch, Commands: p.config.maxVersion,
+			Version: p.config.Version, Epoch: p.config.Epoch, Commands: fsm.BatchVersion,
 			Expect: uint16(min(max(p.config.Expect, 0), math.MaxUint16)), NonVoter: p.config.NonVoter,
 			Media: p.config.MediaPorts, MediaHosts: p.config.MediaHosts, KeepsVisits: true,
 		},
@@ -144,7 +146,7 @@ func (p *Peer) openGossip(ctx context.Context, clusterID string) (err error) {
 		Advertise: cmp.Or(p.config.GossipAdvertise, p.config.Advertise),
 		Seeds:     p.config.RetryJoin, PeersFile: p.config.Dir.Path(peersFile), OnMessage: p.founder.participant.Deliver,
 		Hosts: p.namedHosts, IsThisHost: p.config.IsThisHost, OnHangUp: p.introduce,
-		OnClosedPort: p.config.OnClosedPort, OnOlderCluster: p.onOlderCluster, Log: p.log,
+		OnClosedPort: p.config.OnClosedPort, OnOlderCluster: p.onOlderCluster, OnTooOld: p.port.Disconnect, Log: p.log,
 	})
 	if err != nil {
 		return fmt.Errorf("-gossip: %w", err)
@@ -180,8 +182,8 @@ func (p *Peer) openNode(ctx context.Context, stalled <-chan bool) (err error) {
 		Logs: p.disk, Stable: p.disk, Snapshots: p.disk.Snapshots(), Transport: transport, RPC: nodeCalls{p.calls},
 		Observer: p.config.Observer,
 		Answer:   p.config.Answer, Poll: p.config.Poll, OnLeadership: p.onLeadership,
-		CommonVersion: p.versions.batchVersion, Stalled: stalled,
-		Fence: stream.SetFenced, Processes: processes{p.port},
+		Stalled: stalled,
+		Fence:   stream.SetFenced, Processes: processes{p.port},
 		Multiplier: p.config.Multiplier, NameOf: p.NameOf, Alive: p.isAlive, Log: p.log,
 	})
 	if err != nil {

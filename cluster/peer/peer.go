@@ -15,7 +15,6 @@ import (
 	"srsx/cluster/node"
 	"srsx/cluster/store"
 	"srsx/cluster/transport/port"
-	"srsx/fsm"
 )
 
 // Config of a [Peer]. Zero values mean the defaults.
@@ -64,13 +63,10 @@ type Config struct {
 	Media func(question []byte) ([]byte, error)
 
 	Log *slog.Logger // default: none
-
-	maxVersion uint16 // newest command version supported; tests override it
 }
 
 func (c Config) withDefaults() Config {
 	c.JoinTimeout = cmp.Or(c.JoinTimeout, 30*time.Second)
-	c.maxVersion = cmp.Or(c.maxVersion, fsm.BatchVersion)
 	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))
 	if c.OnLeadership == nil {
 		c.OnLeadership = func(node.Leadership) {}
@@ -100,11 +96,10 @@ type Peer struct {
 	disk  *store.Store
 	certs *port.Certificates // nil without mutual TLS
 
-	versions versions
-	founder  *founder
-	leading  leading
-	events   eventLog
-	second   secondCluster
+	founder *founder
+	leading leading
+	events  eventLog
+	second  secondCluster
 }
 
 // Serve runs until ctx ends or a component fails.

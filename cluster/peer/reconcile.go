@@ -25,7 +25,6 @@ import (
 type leading struct {
 	*roster
 
-	versions   *versions
 	founding   *founding.Participant
 	leadership chan node.Leadership              // the newest, from the node
 	reconciler atomic.Pointer[quorum.Reconciler] // nil unless this peer leads
@@ -64,8 +63,8 @@ func (l *leading) lead(ctx context.Context) {
 	}
 	reconciler := quorum.NewReconciler(quorum.Config{
 		Self: raft.ServerID(l.id), Raft: l.node.Raft(), Await: l.node.AwaitFuture,
-		Cluster: l.clusterID, Commands: l.versions.requiredVersion,
-		Peers: l.quorumPeers, Contacts: l.contacts, Changed: l.gossip.Changed(), Log: l.log,
+		Cluster: l.clusterID,
+		Peers:   l.quorumPeers, Contacts: l.contacts, Changed: l.gossip.Changed(), Log: l.log,
 	})
 	l.reconciler.Store(reconciler)
 	defer l.reconciler.Store(nil)
@@ -100,7 +99,7 @@ func (l *leading) quorumPeers() []quorum.Peer {
 		peers = append(peers, quorum.Peer{
 			ID: raft.ServerID(m.ID), Name: m.Name, Address: raft.ServerAddress(m.ClusterAddr),
 			Alive: m.State == gossip.Alive, Left: m.State == gossip.Left, Leaving: m.Leaving,
-			Cluster: m.Cluster, NonVoter: m.NonVoter, Commands: m.Commands,
+			Cluster: m.Cluster, NonVoter: m.NonVoter,
 		})
 	}
 	return peers

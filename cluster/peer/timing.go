@@ -32,8 +32,6 @@ const (
 	initPause      = 200 * time.Millisecond // between attempts of initCluster
 	contactTimeout = time.Second            // for a poll of another member's progress
 	vitalsTimeout  = 500 * time.Millisecond
-	// versionTTL is how long commandVersion caches its result; every proposal calls it.
-	versionTTL = 50 * time.Millisecond
 )
 
 // Events in the log.

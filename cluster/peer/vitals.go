@@ -14,7 +14,7 @@ type Vitals struct {
 	Streams  int    // streams that its sessions use
 	Sessions int    // local media sessions
 	Insecure bool   // it has logged security warnings
-	Serves   string `json:",omitempty"` // its -role; empty from an older release
+	Serves   string `json:",omitempty"` // its -role
 }
 
 // Member is one peer as this one sees it.

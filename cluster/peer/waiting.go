@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"math"
 	"strings"
 
 	"srsx/cluster/membership/gossip"
@@ -47,10 +46,6 @@ func (f *founder) waiting() (reason string, misconfigured bool) {
 		reason = "looking for a cluster"
 	}
 	reasons := []string{reason}
-	if old := f.outdated(); old != "" {
-		reasons = append(reasons, old)
-		misconfigured = true
-	}
 	if apart := f.gossip.Why(); apart != "" {
 		reasons = append(reasons, apart)
 	}
@@ -68,19 +63,4 @@ func (f *founder) nameTaken(holder gossip.Member) *conditionError {
 		fmt.Errorf("name is taken: the peer at %s is called %s too", holder.Gossip, holder.Name),
 		"if that peer is dead, an empty peer replaces it within seconds; otherwise start this one with another -node",
 	}
-}
-
-// outdated returns a message if the cluster uses commands too new for this release.
-func (f *founder) outdated() string {
-	inUse := uint16(math.MaxUint16)
-	for _, m := range f.gossip.Members() {
-		if m.ID != f.id && m.Cluster != "" && m.State != gossip.Left {
-			inUse = min(inUse, m.Commands)
-		}
-	}
-	if inUse == math.MaxUint16 || inUse <= f.config.maxVersion {
-		return ""
-	}
-	return fmt.Sprintf("this release reads commands up to version %d, and the cluster uses %d: it needs a newer release",
-		f.config.maxVersion, inUse)
 }

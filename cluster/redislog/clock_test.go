@@ -25,7 +25,7 @@ func TestClockThatWasAheadBlocksNothing(t *testing.T) {
 	ahead := time.Now().Add(time.Hour)
 	lease := fmt.Sprint(ahead.UnixMilli(), " 1 {}")
 	entry := &redis.XAddArgs{
-		Stream: "srsx:{test}:log", ID: fmt.Sprint(ahead.UnixMicro(), "-1"), Values: []any{"b", fsm.AppendBatch(nil, 1, ahead, nil)},
+		Stream: "srsx:{test}:log", ID: fmt.Sprint(ahead.UnixMicro(), "-1"), Values: []any{"b", fsm.AppendBatch(nil, ahead, nil)},
 	}
 	err := errors.Join(
 		s.XAdd(ctx, entry).Err(),

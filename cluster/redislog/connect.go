@@ -14,6 +14,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"srsx/cluster/release"
 	"srsx/fsm"
 )
 
@@ -123,14 +124,17 @@ func ParseURL(text string) (Server, error) {
 
 // checkAccess fails on permanent errors, such as a wrong password.
 func (l *Log) checkAccess(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	dialing, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	_, err := l.append(ctx, position{}, 0, nil)
+	_, err := l.append(dialing, position{}, 0, nil)
 	var reply redis.Error
 	refused := errors.As(err, &reply) && !isTemporary(reply)
 	switch {
 	case err == nil:
-		return nil
+		if err = l.checkFleet(ctx); errors.Is(err, release.ErrTooOld) {
+			return fmt.Errorf("redis at %s: %w", l.config.Server, err)
+		}
+		return nil // after another error, the first exchange checks again
 	case refused || errors.Is(err, errForeign):
 		return fmt.Errorf("redis at %s refuses: %w", l.config.Server, err)
 	default:

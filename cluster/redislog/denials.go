@@ -2,12 +2,15 @@ package redislog
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"srsx/cluster/release"
 )
 
 // denials remembers the last command that Redis did not allow. The heartbeat may still
@@ -55,6 +58,8 @@ func (l *Log) Denial() error {
 // Remedy returns the operator's next step for an error of [Node.Decisive] or [Log.Denial].
 func Remedy(err error) string {
 	switch {
+	case errors.Is(err, release.ErrTooOld):
+		return release.Remedy
 	case mentions(err, "WRONGPASS", "NOAUTH"):
 		return "correct the user and password in -redis-url or -redis-password, and restart the peer"
 	case isDenial(err):

@@ -86,7 +86,7 @@ func skipIdleTime(t *testing.T, s *redistest.Server, p *peer, name string) {
 		placed, _, _ := p.Lookup(want(name).Stream)
 		return len(placed.Holders) == 0
 	})
-	noop := fsm.AppendBatch(nil, fsm.FirstVersion, time.Time{}, []fsm.Command{fsm.Forget{Stream: want("unused").Stream}})
+	noop := fsm.AppendBatch(nil, time.Time{}, []fsm.Command{fsm.Forget{Stream: want("unused").Stream}})
 	id := fmt.Sprintf("%d-1", time.Now().Add(time.Minute).UnixMicro())
 	if err := s.Do(t.Context(), "XADD", "srsx:{test}:log", id, "b", noop).Err(); err != nil {
 		t.Fatal(err)
@@ -466,9 +466,6 @@ func TestNewerVersionIsRefused(t *testing.T) {
 		return base != ""
 	})
 	const version = len("srsxsnap") // offset in a snapshot
-	if base[version] != fsm.FirstVersion {
-		t.Errorf("the base is of version %d; want %d, which all can read", base[version], fsm.FirstVersion)
-	}
 	for name, write := range map[string]func() error{
 		"an entry": func() error { return s.Do(ctx, "XADD", "srsx:{test}:log", id, "b", newer).Err() },
 		"a base": func() error {

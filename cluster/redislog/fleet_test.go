@@ -163,7 +163,7 @@ func TestChangesReachOthersWithoutEvents(t *testing.T) {
 	t.Parallel()
 	s := redistest.Start(t)
 	a, b := startPair(t, s.Addr)
-	silent := fsm.AppendBatch(nil, fsm.FirstVersion, time.Time{}, []fsm.Command{fsm.PutOrigin{Origin: fsm.Origin{ID: "o3"}}})
+	silent := fsm.AppendBatch(nil, time.Time{}, []fsm.Command{fsm.PutOrigin{Origin: fsm.Origin{ID: "o3"}}})
 	now, err := s.Time(t.Context()).Result()
 	if err != nil {
 		t.Fatal(err)

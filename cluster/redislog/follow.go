@@ -140,6 +140,9 @@ func (l *Log) nextBatch(ctx context.Context, ticker <-chan time.Time) (batch []*
 
 // exchange appends a batch and applies all new entries.
 func (l *Log) exchange(ctx context.Context, batch []*proposal) error {
+	if err := l.checkFleet(ctx); err != nil {
+		return err
+	}
 	l.exchanges.Add(1)
 	entry := encode(batch)
 	nonce := rand.Uint64()
@@ -189,7 +192,7 @@ func encode(batch []*proposal) []byte {
 	if len(commands) == 0 {
 		return nil
 	}
-	return fsm.AppendBatch(nil, fsm.VersionOf(commands...), time.Time{}, commands) // Redis supplies the time
+	return fsm.AppendBatch(nil, time.Time{}, commands) // Redis supplies the time
 }
 
 // deliver gives each proposal its part of the results.
@@ -207,13 +210,7 @@ func (l *Log) apply(e entry) ([]fsm.Result, error) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	hadItems := l.state.Tables().Len() > 0
 	results := applyTo(l.state, e.position, commands)
-	// An older release that starts later would read the log up to this entry, and serve the streams
-	// that it finds without the rules. It cannot read a base that has items.
-	if !hadItems && l.state.Tables().Len() > 0 {
-		l.needsBase.Store(true)
-	}
 	l.config.Observer.Applied(l.state, e.position.time(), results)
 	l.moveTo(e.position)
 	l.recent.add(e)

@@ -24,9 +24,8 @@ const compactAfter = 8192
 
 // presence is the result of the last heartbeat. It is immutable.
 type presence struct {
-	leader string               // id
-	peers  []Peer               // sorted by name
-	older  map[string]olderPeer // the peers without fsm.BatchVersion, by id
+	leader string // id
+	peers  []Peer // sorted by name
 }
 
 // errDuplicateID also occurs after a crash and restart, until the old lease expires.
@@ -100,7 +99,7 @@ func (n *Node) heartbeatLoop(ctx context.Context) {
 	}
 }
 
-// arrival is the news that a peer has got its first lease. Older releases take it for a new entry, which is harmless.
+// arrival is the news that a peer has got its first lease.
 const arrival = "arrival"
 
 // announce makes the others read the peer list now. A change of rules or keys waits only for the peers that are known.
@@ -116,6 +115,9 @@ var heartbeatScript string
 
 // heartbeat runs heartbeat.lua and stores the peer list.
 func (n *Node) heartbeat(ctx context.Context, deadLeader string) (leader string, length int64, err error) {
+	if err = n.checkFleet(ctx); err != nil {
+		return "", 0, err
+	}
 	self := n.config.Self()
 	self.ID = n.config.ID
 	self.Commands = fsm.BatchVersion
@@ -150,7 +152,8 @@ func (n *Node) heartbeat(ctx context.Context, deadLeader string) (leader string,
 		}
 	}
 	slices.SortFunc(peers, func(a, b Peer) int { return strings.Compare(a.Name, b.Name) })
-	n.presence.Store(&presence{leader, peers, olderPeers(n.presence.Load().older, peers, time.Now())})
+	n.presence.Store(&presence{leader, peers})
+	n.logOldPeers(ctx, peers)
 	return leader, length, nil
 }
 

@@ -51,6 +51,7 @@ type Log struct {
 	emptySince time.Time     // owned by follow: when the log was found empty
 	denials    denials
 	needsBase  atomic.Bool // this peer should write a new base
+	isFleetNew atomic.Bool // checkFleet has passed
 	contact    contact
 	clock      logClock
 	refusal    atomic.Pointer[error] // non-nil while Redis refuses writes
@@ -75,8 +76,8 @@ func keysOf(server Server, fleet string) keys {
 	}
 }
 
-// OpenLog returns a log that is ready for Run. It fails if Redis refuses access, but not if Redis
-// is unreachable.
+// OpenLog returns a log that is ready for Run. It fails if Redis refuses access or all peers there
+// are too old, but not if Redis is unreachable.
 func OpenLog(ctx context.Context, config LogConfig) (*Log, error) {
 	config.RecoveryWait = cmp.Or(config.RecoveryWait, defaultRecoveryWait)
 	config.PollInterval = cmp.Or(config.PollInterval, time.Second)

@@ -86,7 +86,7 @@ func (l *Log) rebase(ctx context.Context, newest position) (stored bool, err err
 //go:embed rebase.lua
 var rebaseScript string
 
-// baseOf encodes a base. Like entries it uses the oldest version that holds its content.
+// baseOf encodes a base.
 func baseOf(s *fsm.Snapshot) ([]byte, error) {
 	var base bytes.Buffer
 	_, err := s.WriteTo(&base)

@@ -8,6 +8,8 @@ import (
 	"math/rand/v2"
 	"sync"
 	"sync/atomic"
+
+	"srsx/cluster/internal/throttle"
 )
 
 // Handler is the application on top of the log.
@@ -29,10 +31,10 @@ type Peer struct {
 	Streams  int    `json:"streams"`
 	Sessions int    `json:"sessions"`
 	Insecure bool   `json:"insecure"`
-	Serves   string `json:"serves,omitempty"` // its -role; empty from an older release
-	Commands uint8  `json:"commands"`         // newest batch version that it reads; 0: a release that does not say
+	Serves   string `json:"serves,omitempty"` // its -role
+	Commands uint8  `json:"commands"`         // newest batch version that it reads; 0.7.0 writes by it
 	Leads    bool   `json:"-"`
-	// KeepsVisits means that it stores and looks up the visits of signed addresses by consistent hashing.
+	// KeepsVisits is always announced: without it, 0.7.0 looks up no visits by consistent hashing.
 	KeepsVisits bool `json:"keeps_visits"`
 }
 
@@ -64,6 +66,7 @@ type Node struct {
 	heard        chan struct{} // signals a heartbeat that has succeeded
 	arrived      chan struct{} // signals a new peer
 	roster       roster
+	oldPeerLog   *throttle.Throttle
 }
 
 // Open returns a node that is ready for Run. It fails as [OpenLog] does.
@@ -76,7 +79,7 @@ func Open(ctx context.Context, config Config) (*Node, error) {
 	n := &Node{
 		Log: log, config: config, runID: rand.Uint64(),
 		deadLeader: make(chan string, 1), unsubscribed: make(chan struct{}, 1), heard: make(chan struct{}, 1),
-		arrived: make(chan struct{}, 1),
+		arrived: make(chan struct{}, 1), oldPeerLog: throttle.New(oldPeerLogInterval),
 	}
 	n.presence.Store(&presence{})
 	n.loadRoster()

@@ -30,9 +30,8 @@ const (
 	// lease is how long presence and leadership last without a heartbeat. An exited process is
 	// detected sooner, because its channel has no subscriber.
 	lease = 3 * heartbeatInterval
-	// olderPeerTTL is how long an absent peer of an older release still counts as a member. It may
-	// just be restarting, or Redis may have lost the peer list.
-	olderPeerTTL = 10 * lease
+	// oldPeerLogInterval is the time between two log lines about a peer of an old release.
+	oldPeerLogInterval = time.Minute
 	// keyTTL expires the keys of a fleet that no longer runs.
 	keyTTL = 24 * time.Hour
 )

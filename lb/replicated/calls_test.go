@@ -30,7 +30,7 @@ func TestQuestionsKeepTheirBytes(t *testing.T) {
 	ctx := t.Context()
 	holder := fsm.Holder{Peer: "a", Epoch: 1}
 	w := lb.Want{Stream: lb.Stream{Name: "s"}, Avoid: []lb.OriginID{"x"}}
-	places := string(fsm.AppendBatch(nil, fsm.BatchVersion, time.Time{}, []fsm.Command{fsm.Place{Stream: w.Stream, Holder: holder}}))
+	places := string(fsm.AppendBatch(nil, time.Time{}, []fsm.Command{fsm.Place{Stream: w.Stream, Holder: holder}}))
 
 	for _, c := range []struct{ got, want string }{
 		{questionOf(ctx, callPlace, placeRequest{holder, []lb.Want{w}}), "\x01\x01\x00\x01\x01x" + places},

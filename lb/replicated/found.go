@@ -34,7 +34,7 @@ func (op *operator) Adopt(ctx context.Context, id lb.OriginID, streams ...lb.Str
 			}
 
 			if op.replica.sessionsOn(stream).publishers == 0 {
-				commands = append(commands, s.AdoptCommands(stream, o, fsm.BatchVersion)...)
+				commands = append(commands, s.AdoptCommands(stream, o)...)
 			}
 		}
 	})

@@ -39,7 +39,7 @@ func (q placeRequest) AppendBinary(b []byte) ([]byte, error) {
 		places[i] = fsm.Place{Stream: w.Stream, Holder: q.holder, Publish: w.Publish}
 	}
 
-	return fsm.AppendBatch(b, fsm.BatchVersion, time.Time{}, places), nil
+	return fsm.AppendBatch(b, time.Time{}, places), nil
 }
 
 func (q *placeRequest) UnmarshalBinary(b []byte) error {

@@ -120,7 +120,7 @@ func (p *plain) register(ctx context.Context, r lb.Registration) error {
 // propose commits one command, as an entry of its own.
 func (p *plain) propose(ctx context.Context, c fsm.Command) (index uint64, result fsm.Result, err error) {
 	_, leader := p.raft.LeaderWithID()
-	entry := fsm.AppendBatch(nil, fsm.BatchVersion, time.Now(), []fsm.Command{c})
+	entry := fsm.AppendBatch(nil, time.Now(), []fsm.Command{c})
 	if string(leader) == p.id {
 		return p.apply(entry)
 	}
@@ -157,7 +157,7 @@ func (p *plain) handlePlace(_ context.Context, _ port.Peer, entry []byte) ([]byt
 		if err != nil {
 			return nil, err
 		}
-		entry = fsm.AppendBatch(nil, fsm.BatchVersion, time.Now(), []fsm.Command{place})
+		entry = fsm.AppendBatch(nil, time.Now(), []fsm.Command{place})
 	}
 	index, result, err := p.apply(entry)
 	created := byte(0)

@@ -462,7 +462,7 @@ func (s *site) splitPeers(r *rand.Rand) promise {
 // that ends afterwards must still give its place back.
 func (s *site) stepClock(r *rand.Rand) promise {
 	wrong := time.Now().Add(between(r, time.Minute, 24*time.Hour))
-	entry := fsm.AppendBatch(nil, fsm.BatchVersion, wrong, []fsm.Command{fsm.Ready{ID: "none"}})
+	entry := fsm.AppendBatch(nil, wrong, []fsm.Command{fsm.Ready{ID: "none"}})
 	for _, id := range s.group.ids {
 		s.group.members[id].Apply(entry, 0) // only the leader takes it
 	}

@@ -204,7 +204,7 @@ type orderedNode struct {
 const maxJitter = 2 * time.Microsecond
 
 func (s orderedNode) Propose(ctx context.Context, commands ...fsm.Command) ([]fsm.Result, error) {
-	s.wait(string(fsm.AppendBatch(nil, fsm.BatchVersion, time.Time{}, commands)))
+	s.wait(string(fsm.AppendBatch(nil, time.Time{}, commands)))
 	return s.Node.Propose(ctx, commands...)
 }
 

@@ -14,7 +14,6 @@ import (
 	"github.com/hashicorp/raft"
 
 	"srsx/cluster/membership/quorum"
-	"srsx/fsm"
 )
 
 // deployment is a [fleet] that an orchestrator scales. Peers join with empty disks, and stop for good
@@ -56,8 +55,8 @@ func (d *deployment) reconcile(p *fleetPeer) {
 	}()
 	quorum.NewReconciler(quorum.Config{
 		Self: raft.ServerID(p.id), Raft: p.node.Raft(), Await: p.node.AwaitFuture, Peers: d.gossip, Contacts: p.contacts,
-		Cluster: func() string { return "cluster" }, Commands: func() uint16 { return fsm.BatchVersion },
-		Log: slog.New(slog.DiscardHandler),
+		Cluster: func() string { return "cluster" },
+		Log:     slog.New(slog.DiscardHandler),
 	}).Run(term)
 }
 
@@ -80,7 +79,7 @@ func (d *deployment) known() []*fleetPeer {
 func (d *deployment) gossip() (peers []quorum.Peer) {
 	for _, p := range d.known() {
 		peers = append(peers, quorum.Peer{
-			ID: raft.ServerID(p.id), Name: p.id, Address: raft.ServerAddress(p.id), Alive: p.life.Err() == nil, Commands: fsm.BatchVersion,
+			ID: raft.ServerID(p.id), Name: p.id, Address: raft.ServerAddress(p.id), Alive: p.life.Err() == nil,
 		})
 	}
 	return peers

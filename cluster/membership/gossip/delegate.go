@@ -28,6 +28,9 @@ func (d delegate) NotifyAlive(node *memberlist.Node) error {
 	if err != nil {
 		return err
 	}
+	if err := d.g.admitRelease(m); err != nil {
+		return err
+	}
 	return d.g.roster.admit(m)
 }
 
@@ -43,6 +46,9 @@ func (d delegate) NotifyMerge(nodes []*memberlist.Node) error {
 				theirs = append(theirs, m)
 			}
 		}
+	}
+	if err := d.g.admitAnyRelease(theirs); err != nil {
+		return err
 	}
 	return d.g.roster.mergeWith(theirs)
 }

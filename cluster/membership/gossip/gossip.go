@@ -74,6 +74,9 @@ type Config struct {
 	// It must not block.
 	OnOlderCluster func(member string)
 
+	// OnTooOld gets the id of a peer that was refused for its release. It must not block, or call the Gossip.
+	OnTooOld func(id string)
+
 	// Rejoin is the interval between attempts to reach missing peers; default 30 s, plus jitter.
 	Rejoin time.Duration
 

@@ -27,14 +27,16 @@ type Meta struct {
 	SystemAddr  string `json:"system_addr"`       // host:port of the system API
 	Version     string `json:"version"`           // of the build
 	Epoch       uint64 `json:"epoch"`             // increases with each restart
-	Commands    uint16 `json:"commands"`          // newest command version supported
+	Commands    uint16 `json:"commands"`          // newest batch version that it reads; 0.7.0 admits and writes by it
 	Expect      uint16 `json:"expect,omitempty"`  // -bootstrap-expect; 0 never founds
 	NonVoter    bool   `json:"non_voter,omitempty"`
 	Leaving     bool   `json:"leaving,omitempty"` // about to leave permanently
 	DiskFailed  bool   `json:"-"`                 // its disk hangs or refuses writes
-	KeepsVisits bool   `json:"-"`                 // it stores and looks up the visits of signed addresses by consistent hashing
+	KeepsVisits bool   `json:"-"`                 // always announced: without it, 0.7.0 looks up no visits by consistent hashing
 	Media       Ports  `json:"media,omitzero"`    // where edges pull streams; zero if they cannot
 	MediaHosts  Hosts  `json:"media_hosts,omitzero"`
+
+	endsEarly bool // before the further ports, which 0.7.0 always counts
 }
 
 // Length limits in bytes. A host name has at most 253 (RFC 1035 section 2.3.4).
@@ -152,7 +154,10 @@ func decodeMeta(b []byte) (Meta, error) {
 			m.MediaHosts[p], _ = netip.AddrFromSlice(r.Bytes())
 		}
 	}
-	m.readFurtherPorts(r)
+	m.endsEarly = len(r.Rest) == 0
+	if !m.endsEarly {
+		m.readFurtherPorts(r)
+	}
 	if r.Failed {
 		return Meta{}, errMetaShort
 	}

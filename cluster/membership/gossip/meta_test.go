@@ -122,6 +122,7 @@ func FuzzMeta(f *testing.F) {
 		if err != nil {
 			return
 		}
+		m.endsEarly = false // encode writes all fields
 		again, err := m.encode()
 		if err != nil {
 			if len(b) <= memberlist.MetaMaxSize {
@@ -157,18 +158,18 @@ func FuzzDepartures(f *testing.F) {
 	})
 }
 
-func TestFurtherPortsFollowWhatOlderPeersRead(t *testing.T) {
+func TestFurtherPortsFollowTheFixedOnes(t *testing.T) {
 	m := sampleMeta()
 	plain, _ := m.encode()
-	older := string(plain[:len(plain)-1]) // without the count
+	fixed := string(plain[:len(plain)-1]) // without the count
 
 	m.Media[fsm.RTSP] = 54
-	if b, _ := m.encode(); string(b) != older+"\x01\x05\x36\x00" {
-		t.Errorf("encoded %q; want one port after %q", b, older)
+	if b, _ := m.encode(); string(b) != fixed+"\x01\x05\x36\x00" {
+		t.Errorf("encoded %q; want one port after %q", b, fixed)
 	}
 
 	const withUnknownProtocol = "\x02\x63\x01\x00\x05\x36\x00"
-	for text, want := range map[string]Meta{older: sampleMeta(), older + withUnknownProtocol: m} {
+	for text, want := range map[string]Meta{string(plain): sampleMeta(), fixed + withUnknownProtocol: m} {
 		if got, err := decodeMeta([]byte(text)); err != nil || got != want {
 			t.Errorf("decode = %+v, %v; want %+v", got, err, want)
 		}
@@ -194,6 +195,6 @@ func TestStoredPortsKeepTheirReleasedForm(t *testing.T) {
 
 	err = json.Unmarshal(text, &released)
 	if err != nil || released.Media.SRT != 4 || released.Hosts.HTTP != "192.0.2.1" {
-		t.Errorf("0.6.0 reads %+v, %v", released, err)
+		t.Errorf("the stored form has %+v, %v", released, err)
 	}
 }

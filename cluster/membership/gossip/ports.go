@@ -35,10 +35,6 @@ func (m Meta) appendFurtherPorts(b []byte) []byte {
 
 // readFurtherPorts skips the protocols of later releases.
 func (m *Meta) readFurtherPorts(r *wire.Reader) {
-	if len(r.Rest) == 0 { // 0.6.0 ends here
-		return
-	}
-
 	for range r.Count() {
 		p := r.Uint()
 		port := uint16(r.UpTo(math.MaxUint16))

@@ -27,6 +27,7 @@ type roster struct {
 	self          Member
 	known         map[string]*record // without self
 	departed      map[string]departure
+	tooOld        map[string]Member // Alive if this run has refused it, Failed if only the peers file tells of it
 	refusals      simplelru.LRUCache[string, refusal]
 	lastJoin      time.Time // of another peer
 	staleAddrSeen time.Time // when a peer last listed the address of our previous run
@@ -50,6 +51,7 @@ func newRoster(self Member, log *slog.Logger) *roster {
 		self:       self,
 		known:      make(map[string]*record),
 		departed:   make(map[string]departure),
+		tooOld:     make(map[string]Member),
 		refusals:   refusals,
 	}
 }
@@ -90,6 +92,9 @@ func (r *roster) restore(saved []Member) {
 			// Count its absence from now: this peer observed nothing while it was down.
 			m.State = Failed
 			m.Since = now
+			if m.CheckRelease() != nil {
+				r.tooOld[m.ID] = m
+			}
 		}
 		r.known[m.ID] = &record{Member: m}
 	}
@@ -268,6 +273,7 @@ func (r *roster) prune(now time.Time) {
 		}
 		return old
 	})
+	maps.DeleteFunc(r.tooOld, func(_ string, m Member) bool { return now.Sub(m.Since) > failedTTL })
 	maps.DeleteFunc(r.departed, func(id string, d departure) bool {
 		k, ok := r.known[id]
 		gone := !ok || !k.live

@@ -73,11 +73,6 @@ func (p *planner) add() *Step {
 	})
 	slices.SortFunc(newcomers, func(a, b Peer) int { return cmp.Compare(a.ID, b.ID) })
 	for _, peer := range newcomers {
-		if peer.Commands < p.Commands {
-			p.note(peer.ID, fmt.Sprintf("%s understands commands up to version %d, and %d are in use: it needs a newer release",
-				p.name(peer.ID), peer.Commands, p.Commands))
-			continue
-		}
 		if _, taken := p.holder(peer.Address); taken {
 			if step := p.parkHolder(peer); step != nil {
 				return step

@@ -21,7 +21,7 @@ func address(id string) raft.ServerAddress { return raft.ServerAddress(id + ".te
 // yet. A word that begins with + is a peer that is not in the configuration. The
 // first word is the leader.
 func scene(words ...string) quorum.Situation {
-	s := quorum.Situation{Cluster: ourCluster, Commands: 1, Health: make(map[raft.ServerID]quorum.Health)}
+	s := quorum.Situation{Cluster: ourCluster, Health: make(map[raft.ServerID]quorum.Health)}
 	for i, word := range words {
 		newcomer := strings.HasPrefix(word, "+")
 		word = strings.TrimPrefix(word, "+")
@@ -33,7 +33,7 @@ func scene(words ...string) quorum.Situation {
 		}
 		gone := has("-") || has("s") || has("x") || has("X") || has("l")
 		s.Peers = append(s.Peers, quorum.Peer{
-			ID: id, Name: "n" + string(id), Address: address(string(id)), Cluster: ourCluster, Commands: 1,
+			ID: id, Name: "n" + string(id), Address: address(string(id)), Cluster: ourCluster,
 			Alive: !gone, Left: has("l"), Leaving: has("g"), NonVoter: has("n"),
 		})
 		if newcomer {
@@ -180,7 +180,6 @@ func TestUnsuitablePeersAreSkippedWithANote(t *testing.T) {
 		change func(*quorum.Situation)
 		want   string
 	}{
-		"old release":     {func(s *quorum.Situation) { s.Commands = 2; s.Peers[0].Commands = 2 }, "newer release"},
 		"same address":    {func(s *quorum.Situation) { s.Peers[1].Address = address("a") }, "is the address of na"},
 		"other cluster":   {func(s *quorum.Situation) { s.Peers[1].Cluster = "c2" }, ""},
 		"was sent off":    {func(s *quorum.Situation) { s.Peers[1].Left = true }, ""},
@@ -273,14 +272,14 @@ func TestReplicaVotesInThePlaceOfANonVoter(t *testing.T) {
 		return raft.Server{ID: raft.ServerID(id), Address: address(id), Suffrage: suffrage}
 	}
 	peer := func(id string) quorum.Peer {
-		return quorum.Peer{ID: raft.ServerID(id), Address: address(id), Alive: true, Cluster: ourCluster, Commands: 1}
+		return quorum.Peer{ID: raft.ServerID(id), Address: address(id), Alive: true, Cluster: ourCluster}
 	}
 	away := peer("b")
 	demoted := peer("c")
 	away.Alive = false
 	demoted.NonVoter = true
 	s := quorum.Situation{
-		Self: "a", Cluster: ourCluster, Commands: 1,
+		Self: "a", Cluster: ourCluster,
 		Config: raft.Configuration{Servers: []raft.Server{
 			server("a", raft.Voter), server("b", raft.Voter), server("c", raft.Voter), server("d", raft.Nonvoter),
 		}},

@@ -15,11 +15,11 @@ import (
 // drawSituation makes up a leader with a majority and up to nine peers in any
 // state, newcomers and moved ones included.
 func drawSituation(t *rapid.T) quorum.Situation {
-	s := quorum.Situation{Self: "a", Cluster: ourCluster, Commands: 1, Health: make(map[raft.ServerID]quorum.Health)}
+	s := quorum.Situation{Self: "a", Cluster: ourCluster, Health: make(map[raft.ServerID]quorum.Health)}
 	peers := rapid.IntRange(1, 9).Draw(t, "peers")
 	for i := range peers {
 		id := raft.ServerID(rune('a' + i))
-		p := quorum.Peer{ID: id, Name: "n" + string(id), Cluster: ourCluster, Commands: 1, Address: address(string(id))}
+		p := quorum.Peer{ID: id, Name: "n" + string(id), Cluster: ourCluster, Address: address(string(id))}
 		leader := i == 0
 		p.Alive = leader || rapid.Bool().Draw(t, fmt.Sprintf("%s alive", id))
 		p.Left = !p.Alive && rapid.Bool().Draw(t, fmt.Sprintf("%s left", id))

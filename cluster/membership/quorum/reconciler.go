@@ -31,9 +31,8 @@ type Config struct {
 	Self raft.ServerID
 	Raft Raft
 
-	Cluster  func() string // UUID
-	Commands func() uint16 // version in use
-	Peers    func() []Peer
+	Cluster func() string // UUID
+	Peers   func() []Peer
 	// Contacts polls the other servers in c for their progress and returns the timely replies.
 	Contacts func(ctx context.Context, c raft.Configuration) map[raft.ServerID]Contact
 	// Await runs a Raft call and waits for it or for ctx. Raft hangs while its disk does.
@@ -197,12 +196,11 @@ func (r *Reconciler) situation(ctx context.Context, health map[raft.ServerID]Hea
 		return Situation{}, fmt.Errorf("read configuration: %w", err)
 	}
 	return Situation{
-		Self:     r.cfg.Self,
-		Cluster:  r.cfg.Cluster(),
-		Commands: r.cfg.Commands(),
-		Config:   future.Configuration(),
-		Peers:    r.cfg.Peers(),
-		Health:   health,
+		Self:    r.cfg.Self,
+		Cluster: r.cfg.Cluster(),
+		Config:  future.Configuration(),
+		Peers:   r.cfg.Peers(),
+		Health:  health,
 	}, nil
 }
 

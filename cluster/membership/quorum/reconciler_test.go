@@ -101,7 +101,7 @@ func (g *group) start(id raft.ServerID) {
 		}
 	}
 	g.rafts[id], g.transports[id] = r, transport
-	g.peers[id] = quorum.Peer{ID: id, Name: "n" + string(id), Address: address(string(id)), Alive: true, Commands: 1, Cluster: ourCluster}
+	g.peers[id] = quorum.Peer{ID: id, Name: "n" + string(id), Address: address(string(id)), Alive: true, Cluster: ourCluster}
 	g.t.Cleanup(func() { g.stop(id) })
 	g.kick()
 }
@@ -173,8 +173,8 @@ func (g *group) lead(id raft.ServerID) *quorum.Reconciler {
 	waittest.Within(g.t, waitTimeout, "a leader", func() bool { return r.State() == raft.Leader })
 	k := quorum.NewReconciler(quorum.Config{
 		Self: id, Raft: r, Await: g.await,
-		Cluster:  func() string { return ourCluster },
-		Commands: func() uint16 { return 1 },
+		Cluster: func() string { return ourCluster },
+
 		Peers:    g.all,
 		Contacts: g.contacts,
 		Changed:  g.changed,

@@ -21,7 +21,6 @@ type Peer struct {
 	Leaving  bool   // alive, but about to leave
 	Cluster  string // UUID; empty for a newcomer
 	NonVoter bool
-	Commands uint16 // newest command version supported
 }
 
 // Health is a server's recent record, as measured by a [Tracker].
@@ -33,12 +32,11 @@ type Health struct {
 
 // Situation is what a leader knows at one moment.
 type Situation struct {
-	Self     raft.ServerID // the leader
-	Cluster  string        // UUID
-	Commands uint16        // version of commands in use
-	Config   raft.Configuration
-	Peers    []Peer // the leader included
-	Health   map[raft.ServerID]Health
+	Self    raft.ServerID // the leader
+	Cluster string        // UUID
+	Config  raft.Configuration
+	Peers   []Peer // the leader included
+	Health  map[raft.ServerID]Health
 }
 
 const (

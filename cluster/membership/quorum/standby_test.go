@@ -39,7 +39,7 @@ func leadMany(t *testing.T, newcomers int, silent func(raft.ServerID) bool) (*gr
 	}
 	waittest.Within(t, waitTimeout, "a leader", func() bool { return g.rafts["a"].State() == raft.Leader })
 	k := quorum.NewReconciler(quorum.Config{
-		Self: "a", Raft: g.rafts["a"], Await: g.await, Cluster: func() string { return ourCluster }, Commands: func() uint16 { return 1 },
+		Self: "a", Raft: g.rafts["a"], Await: g.await, Cluster: func() string { return ourCluster },
 		Peers: g.all, Changed: g.changed, Log: slog.New(slog.DiscardHandler),
 		Contacts: func(ctx context.Context, c raft.Configuration) map[raft.ServerID]quorum.Contact {
 			asked.mu.Lock()

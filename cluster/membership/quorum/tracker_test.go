@@ -119,7 +119,7 @@ func TestOneWaySilenceIsNoAbsence(t *testing.T) {
 func TestRollingRestartShrinksNothing(t *testing.T) {
 	o := newObserver("aV", "bV", "cV", "dR", "eR")
 	next := func(d time.Duration) *quorum.Step {
-		s := quorum.Situation{Self: "a", Cluster: ourCluster, Commands: 1, Config: o.o.Config, Peers: o.o.Peers, Health: o.pass(d)}
+		s := quorum.Situation{Self: "a", Cluster: ourCluster, Config: o.o.Config, Peers: o.o.Peers, Health: o.pass(d)}
 		step, _ := quorum.Next(s)
 		return step
 	}
@@ -151,7 +151,7 @@ func TestRollingRestartShrinksNothing(t *testing.T) {
 
 func TestThreeDaysOfAbsenceEndAMembership(t *testing.T) {
 	o := newObserver("aV", "bV", "cV", "dR-")
-	s := quorum.Situation{Self: "a", Cluster: ourCluster, Commands: 1, Config: o.o.Config, Peers: o.o.Peers}
+	s := quorum.Situation{Self: "a", Cluster: ourCluster, Config: o.o.Config, Peers: o.o.Peers}
 	s.Health = o.pass(72*time.Hour - time.Second)
 	if step, _ := quorum.Next(s); step != nil {
 		t.Errorf("a second before: %s; want nothing", brief(step))

@@ -125,7 +125,9 @@ const joinedMeanwhile = "joined a cluster during the handshake"
 // logFailure warns of refusals between peers. Other failures, such as port scans, are routine.
 func (p *Port) logFailure(ctx context.Context, h *handshake, err error) {
 	addr := h.conn.tcp.RemoteAddr()
-	if !errors.As(err, new(*refusal)) || errors.Is(err, ErrFenced) || strings.HasSuffix(err.Error(), joinedMeanwhile) {
+	r, isRefusal := errors.AsType[*refusal](err)
+	isRoutine := errors.Is(err, ErrFenced) || strings.HasSuffix(err.Error(), joinedMeanwhile)
+	if !isRefusal || r.isReported || isRoutine {
 		p.config.Log.DebugContext(ctx, "handshake ended", "addr", addr, "err", err)
 		return
 	}
@@ -151,6 +153,9 @@ func (p *Port) admit(h *handshake) error {
 	defer p.mu.Unlock()
 	if err := p.checkAllowed(c.kind); err != nil {
 		return err
+	}
+	if err := p.config.CheckNode(c.peer.ID); err != nil {
+		return &refusal{reason: ErrIncompatible, detail: err.Error(), isReported: true}
 	}
 	switch {
 	case h.self.cluster != p.cluster && c.cluster != p.cluster:
@@ -180,6 +185,11 @@ func (p *Port) checkAllowed(kind Kind) error {
 	default:
 		return nil
 	}
+}
+
+// Disconnect closes the connections with a peer that Config.CheckNode has begun to refuse.
+func (p *Port) Disconnect(nodeID string) {
+	p.closeWhere(func(c *Conn) bool { return c.peer.ID == nodeID })
 }
 
 func (p *Port) closeWhere(match func(*Conn) bool) {

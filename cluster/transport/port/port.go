@@ -53,6 +53,10 @@ type Config struct {
 	// cluster's id, and otherwise empty. nil admits all.
 	Admits func(ctx context.Context, host netip.Addr, member string) bool
 
+	// CheckNode refuses an authenticated peer in both directions, with [ErrIncompatible]. It must not call the port.
+	// nil admits all.
+	CheckNode func(nodeID string) error
+
 	// Resolve returns the host:port of a node's cluster port, or "" if unknown. Optional.
 	Resolve func(nodeID string) string
 
@@ -71,6 +75,9 @@ func (c Config) withDefaults() Config {
 	c.ProbeTimeout = cmp.Or(c.ProbeTimeout, confirmTimeout)
 	if c.Resolve == nil {
 		c.Resolve = func(string) string { return "" }
+	}
+	if c.CheckNode == nil {
+		c.CheckNode = func(string) error { return nil }
 	}
 	c.Keys = cmp.Or(c.Keys, &keyring.Ring{})
 	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))

@@ -37,6 +37,8 @@ type refusal struct {
 	reason error
 	detail string
 	remote bool // it came from the other side
+	// isReported means that the owner of Config.CheckNode logs it.
+	isReported bool
 }
 
 func refuse(reason error, format string, args ...any) *refusal {

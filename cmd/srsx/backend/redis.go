@@ -146,10 +146,19 @@ func (g *Redis) members() []client.Member {
 	return members
 }
 
-// Findings names the members that have no contact with Redis. Only a peer that has it can tell.
+// Findings names the members that are too old, or have no contact with Redis. Only a peer that has contact can tell.
 func (g *Redis) Findings() (findings []doctor.Finding) {
 	if g.Decisive() != nil {
 		return nil
+	}
+
+	for _, p := range g.Peers() {
+		if err := p.CheckRelease(); err != nil {
+			findings = append(findings, doctor.Finding{
+				Check: "members", Level: doctor.Bad, What: err.Error(),
+				Do: "stop " + p.Name + " now: it may admit clients that the others refuse",
+			})
+		}
 	}
 
 	for _, name := range g.Absent() {

@@ -288,11 +288,6 @@ func (c *Cluster) Reset(from, to *Peer) {
 // Mute closes and refuses a peer's raft connections. RPCs still pass.
 func (c *Cluster) Mute(p *Peer) { p.host.fence(true) }
 
-// Unlearn makes a peer answer a kind of request as an older release does.
-func (p *Peer) Unlearn(kind byte) {
-	p.host.Handle(kind, func(context.Context, string, []byte) ([]byte, error) { return nil, node.ErrUnknownKind })
-}
-
 // Narrow lowers the MTU at a peer, so that its heartbeats pass and large entries do not.
 func (c *Cluster) Narrow(p *Peer) { c.net.update(func() { c.net.narrow = p.ID }) }
 
