@@ -8,17 +8,17 @@ import (
 
 // A failed call matches one of these errors.
 var (
-	// ErrNoAnswer means a timeout, a lost connection, a peer that is starting, or a handler that has failed.
-	// The call may have had its effect. The error also matches its cause.
+	// ErrNoAnswer means a timeout, a lost connection, a handler that has failed, or a peer that is starting or
+	// does not know the call. The call may have had its effect. The error also matches its cause.
 	ErrNoAnswer = errors.New("no answer")
-	// ErrTooOld means that the peer runs a release without this call.
-	ErrTooOld = errors.New("the peer runs an older release")
 	// ErrNotMine means that the peer does not have the subject of the question, or does not lead. A handler
 	// returns it to say so.
 	ErrNotMine = errors.New("another peer must answer this")
 )
 
-// failure gives one of the three errors to a cause. It keeps the text, which operators see.
+var errUnknownCall = fmt.Errorf("%w: the peer does not know this call", ErrNoAnswer)
+
+// failure gives one of the two errors to a cause. It keeps the text, which operators see.
 type failure struct{ kind, cause error }
 
 func (f failure) Error() string   { return f.cause.Error() }
@@ -116,9 +116,9 @@ func (c Call[Q, A]) exchange(ctx context.Context, send Sender, message []byte) (
 	return answer, nil
 }
 
-// classify makes an error match one of the three errors of a call.
+// classify makes an error match one of the two errors of a call.
 func classify(err error) error {
-	if err == nil || errors.Is(err, ErrNoAnswer) || errors.Is(err, ErrTooOld) || errors.Is(err, ErrNotMine) {
+	if err == nil || errors.Is(err, ErrNoAnswer) || errors.Is(err, ErrNotMine) {
 		return err
 	}
 

@@ -25,7 +25,7 @@ func doubler(err error) grouptest.Peer {
 func mixedGroup() *group.Group {
 	g := grouptest.With("self", map[string]grouptest.Peer{
 		"b": doubler(nil), "a": doubler(nil), "other": doubler(group.ErrNotMine), "failing": doubler(errors.New("disk")),
-		"silent": grouptest.Silent, "garbled": grouptest.Saying("{"), "released": grouptest.Saying(""), "older": group.New("", "").Answer,
+		"silent": grouptest.Silent, "garbled": grouptest.Saying("{"), "empty": grouptest.Saying(""), "unknowing": group.New("", "").Answer,
 	})
 	callDouble.Serve(g, func(n int) int { return 2 * n })
 
@@ -35,7 +35,7 @@ func mixedGroup() *group.Group {
 func TestErrorsAreToldApart(t *testing.T) {
 	g := mixedGroup()
 	for peer, want := range map[string]error{
-		"self": nil, "a": nil, "other": group.ErrNotMine, "released": group.ErrTooOld, "older": group.ErrTooOld,
+		"self": nil, "a": nil, "other": group.ErrNotMine, "empty": group.ErrNoAnswer, "unknowing": group.ErrNoAnswer,
 		"silent": group.ErrNoAnswer, "failing": group.ErrNoAnswer, "garbled": group.ErrNoAnswer, "gone": group.ErrNoAnswer,
 	} {
 		got, err := callDouble.Ask(t.Context(), g, peer, 21)
@@ -43,7 +43,7 @@ func TestErrorsAreToldApart(t *testing.T) {
 			t.Errorf("%s answers %d, %v", peer, got, err)
 		}
 
-		for _, kind := range []error{group.ErrNoAnswer, group.ErrTooOld, group.ErrNotMine} {
+		for _, kind := range []error{group.ErrNoAnswer, group.ErrNotMine} {
 			if errors.Is(err, kind) != errors.Is(want, kind) {
 				t.Errorf("%s: %v; want only %v", peer, err, want)
 			}
@@ -59,7 +59,7 @@ func TestCollectOrdersRepliesAndNamesTheGaps(t *testing.T) {
 		names = append(names, r.Peer)
 	}
 
-	if got, want := fmt.Sprint(names, gaps), "[self a b] {[failing garbled silent] [older released]}"; got != want {
+	if got, want := fmt.Sprint(names, gaps), "[self a b] {[empty failing garbled silent unknowing]}"; got != want {
 		t.Errorf("got %s; want %s", got, want)
 	}
 }

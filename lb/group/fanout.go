@@ -20,16 +20,10 @@ type Reply[Answer any] struct {
 // Gaps has the sorted names of the peers whose answer is missing.
 type Gaps struct {
 	Silent []string // never nil
-	TooOld []string
 }
 
-// All returns the names of both kinds, sorted. It is never nil.
-func (g Gaps) All() []string {
-	names := append(slices.Clone(g.Silent), g.TooOld...)
-	slices.Sort(names)
-
-	return names
-}
+// All returns the names.
+func (g Gaps) All() []string { return g.Silent }
 
 // AskEach asks peers side by side. It yields this peer's reply first, and then the others as they arrive. If
 // the caller stops early, the remaining calls are canceled.
@@ -89,8 +83,6 @@ func (c Call[Q, A]) Collect(ctx context.Context, to Peers, question Q) (replies 
 		switch {
 		case reply.Err == nil:
 			replies = append(replies, reply)
-		case errors.Is(reply.Err, ErrTooOld):
-			gaps.TooOld = append(gaps.TooOld, reply.Peer)
 		case errors.Is(reply.Err, ErrNoAnswer):
 			gaps.Silent = append(gaps.Silent, reply.Peer)
 		}
@@ -104,7 +96,6 @@ func (c Call[Q, A]) Collect(ctx context.Context, to Peers, question Q) (replies 
 	// The generic sort would be compiled again for each type of answer.
 	sort.Slice(others, func(a, b int) bool { return others[a].Peer < others[b].Peer })
 	slices.Sort(gaps.Silent)
-	slices.Sort(gaps.TooOld)
 
 	return replies, gaps
 }

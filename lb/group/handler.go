@@ -22,7 +22,7 @@ func (handle typedHandler[Q, A]) serve(ctx context.Context, r request) (any, err
 }
 
 // Handle lets this peer answer a call, and replaces an earlier handler. Handlers run concurrently. A part that
-// is switched off should still handle its calls, with [ErrNotMine]; otherwise the peer looks too old.
+// is switched off should still handle its calls, with [ErrNotMine]; otherwise the peer looks silent.
 func (c Call[Q, A]) Handle(g *Group, handle func(context.Context, Q) (A, error)) {
 	g.handlers.Store(Name(c), typedHandler[Q, A](handle))
 }
@@ -75,7 +75,7 @@ func (g *Group) serve(ctx context.Context, r request) (any, error) {
 	stored, _ := g.handlers.Load(r.name)
 	h, found := stored.(handler)
 	if !found {
-		return nil, ErrTooOld
+		return nil, errUnknownCall
 	}
 
 	return h.serve(ctx, r)

@@ -1,6 +1,6 @@
 package group
 
-// Name identifies a call. Peers of several releases read it, so it never changes, and its question and
+// Name identifies a call. Peers of two releases read it, so it never changes, and its question and
 // answer may only gain fields.
 type Name string
 

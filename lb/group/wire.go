@@ -7,7 +7,7 @@ import (
 	"srsx/lb"
 )
 
-// form is how a call looks on the wire. Every new call is an envelope; released.go has the older forms.
+// form is how a call looks on the wire. Every new call is an envelope; wireforms.go has the other forms.
 type form interface {
 	writeQuestion(question any) ([]byte, error)
 	readQuestion(body []byte, into any) error
@@ -25,7 +25,7 @@ type request struct {
 }
 
 func formOf(name Name) form {
-	for _, r := range released {
+	for _, r := range wireForms {
 		if r.name == name {
 			return r.form
 		}
@@ -61,7 +61,7 @@ func (o object) text(key string) (value string) {
 	return value
 }
 
-// envelopeTopic is no topic of an older release, so such a peer sends an empty answer.
+// envelopeTopic tells an envelope from a [keyed] question.
 const envelopeTopic = "call"
 
 // envelope has the question {"topic":"call","call":NAME,"question":…}. Its answer is {"answer":…} or
@@ -81,7 +81,7 @@ func (envelope) readQuestion(body []byte, into any) error { return json.Unmarsha
 
 func (envelope) writeAnswer(answer any, failed error) ([]byte, error) {
 	switch {
-	case errors.Is(failed, ErrTooOld):
+	case errors.Is(failed, errUnknownCall):
 		return nil, nil
 	case errors.Is(failed, ErrNotMine):
 		return json.Marshal(envelopeAnswer{NotMine: true})
@@ -94,7 +94,7 @@ func (envelope) writeAnswer(answer any, failed error) ([]byte, error) {
 
 func (envelope) readAnswer(message []byte, into any) error {
 	if len(message) == 0 {
-		return ErrTooOld
+		return errUnknownCall
 	}
 
 	a := envelopeAnswer{Answer: into}

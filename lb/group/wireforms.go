@@ -12,9 +12,9 @@ import (
 	"srsx/lb"
 )
 
-// released has the calls that are older than the envelope. Peers of two releases work side by side, so these
-// keep their forms. Add nothing here. The first entry that fits a message wins.
-var released = []struct { //nolint:gochecknoglobals // a constant table
+// wireForms is today's wire format of the calls that travel in no [envelope]. 0.7.0 sends and expects exactly
+// these forms, so a change breaks the rolling upgrade. Add nothing here. The first entry that fits a message wins.
+var wireForms = []struct { //nolint:gochecknoglobals // a constant table
 	name Name
 	form form
 }{
@@ -32,8 +32,8 @@ var released = []struct { //nolint:gochecknoglobals // a constant table
 	{Progress, numbered(20)},
 	{ConfirmProbe, bare{}},
 
-	// The first releases ignore only_publisher, and list the stream's sessions.
-	{Publisher, keyed{topic: "admin", marks: object{"ask": quote("sessions"), "only_publisher": []byte("true")}, empty: ErrNoAnswer}},
+	// Before Sessions, which fits its questions too.
+	{Publisher, keyed{topic: "admin", marks: object{"ask": quote("sessions"), "only_publisher": []byte("true")}, empty: errUnknownCall}},
 	{Sessions, admin("sessions", "", "")},
 	{Traffic, admin("traffic", "", "")},
 	{Rates, admin("rates", "", "")},
@@ -47,12 +47,12 @@ var released = []struct { //nolint:gochecknoglobals // a constant table
 	{CutClients, admin("cuts", "", "clients")},
 	{Health, admin("health", "health", "health")},
 
-	{Visits, keyed{topic: "access", question: "visits", empty: ErrTooOld}},
-	{FindVisit, keyed{topic: "access", question: "find_visit", answer: "visits", empty: ErrTooOld}},
-	{HasToken, keyed{topic: "access", question: "has_token", empty: ErrTooOld}},
+	{Visits, keyed{topic: "access", question: "visits", empty: errUnknownCall}},
+	{FindVisit, keyed{topic: "access", question: "find_visit", answer: "visits", empty: errUnknownCall}},
+	{HasToken, keyed{topic: "access", question: "has_token", empty: errUnknownCall}},
 
-	{ConfigStatus, keyed{topic: "config", marks: object{"config": quote("status")}, empty: ErrTooOld}},
-	{ConfigCheck, keyed{topic: "config", marks: object{"config": quote("check")}, empty: ErrTooOld}},
+	{ConfigStatus, keyed{topic: "config", marks: object{"config": quote("status")}, empty: errUnknownCall}},
+	{ConfigCheck, keyed{topic: "config", marks: object{"config": quote("check")}, empty: errUnknownCall}},
 
 	{Claims, keyed{topic: "static", marks: object{"claims": []byte("true")}, empty: ErrNotMine}},
 	{Playlist, keyed{topic: "hls", needs: "hls_playlist", empty: ErrNotMine}},
@@ -61,7 +61,7 @@ var released = []struct { //nolint:gochecknoglobals // a constant table
 	{ClientUfrag, keyed{topic: "webrtc", question: "ice", empty: ErrNotMine}},
 	{EndWebRTC, keyed{topic: "webrtc", question: "ended"}},
 
-	{ChannelReport, keyed{question: "channels", empty: ErrTooOld}},
+	{ChannelReport, keyed{question: "channels", empty: errUnknownCall}},
 	{ChannelStatus, channel("status")},
 	{ChannelInput, channel("resolve")},
 	{ChannelWatched, channel("watched")},
@@ -72,32 +72,27 @@ var released = []struct { //nolint:gochecknoglobals // a constant table
 
 func quote(text string) json.RawMessage { return []byte(strconv.Quote(text)) }
 
-// admin is a form that every release answers once it has started, if only with an empty object.
 func admin(ask, question, answer string) keyed {
-	return keyed{topic: "admin", marks: object{"ask": quote(ask)}, question: question, answer: answer, empty: ErrNoAnswer}
+	return keyed{topic: "admin", marks: object{"ask": quote(ask)}, question: question, answer: answer, empty: errUnknownCall}
 }
 
 func channel(question string) keyed {
-	return keyed{topic: "channel", question: question, answerMarks: object{"understood": []byte("true")}, empty: ErrTooOld}
+	return keyed{topic: "channel", question: question, answerMarks: object{"understood": []byte("true")}, empty: errUnknownCall}
 }
 
-// Released peers send these errors as text, and match the first.
-var (
-	// ErrMalformed means that a question or an answer cannot be decoded.
-	ErrMalformed = errors.New("question between peers is malformed")
-	errNotLeader = errors.New("this peer does not lead")
-)
+// ErrMalformed means that a question or an answer cannot be decoded.
+var ErrMalformed = errors.New("question between peers is malformed")
+
+// errNotLeader is [ErrNotMine] for a [numbered] call. It travels as text, which the caller matches.
+var errNotLeader = errors.New("this peer does not lead")
 
 // kindOfText finds the error of a call for the text of a failure.
 func kindOfText(text string) error {
-	switch {
-	case strings.Contains(text, ErrMalformed.Error()+": kind "):
-		return ErrTooOld
-	case strings.Contains(text, errNotLeader.Error()):
+	if strings.Contains(text, errNotLeader.Error()) {
 		return ErrNotMine
-	default:
-		return ErrNoAnswer
 	}
+
+	return ErrNoAnswer
 }
 
 // numbered is a question to the leader: this byte, and then JSON.
@@ -109,7 +104,7 @@ func readNumbered(message []byte) request {
 	}
 
 	n := numbered(message[0])
-	for _, r := range released {
+	for _, r := range wireForms {
 		if r.form == n || r.form == (binary{n}) {
 			return request{r.name, r.form, message[1:]}
 		}
@@ -126,10 +121,8 @@ func (n numbered) writeQuestion(question any) ([]byte, error) {
 
 func (numbered) readQuestion(body []byte, into any) error { return json.Unmarshal(body, into) }
 
-func (n numbered) writeAnswer(answer any, failed error) ([]byte, error) {
+func (numbered) writeAnswer(answer any, failed error) ([]byte, error) {
 	switch {
-	case errors.Is(failed, ErrTooOld):
-		return nil, fmt.Errorf("%w: kind %d", ErrMalformed, n)
 	case errors.Is(failed, ErrNotMine):
 		return nil, errNotLeader
 	case failed != nil:
@@ -199,12 +192,12 @@ func (bare) writeQuestion(question any) ([]byte, error) { return json.Marshal(qu
 
 // keyed is a JSON object whose keys tell the call.
 type keyed struct {
-	topic string // the value of "topic"; the first releases and hot restarts send none
+	topic string // the value of "topic"; empty: the question has none
 	marks object // further keys that tell the call, with their values
 	needs string // a field of the question that tells the call
 
 	// question and answer are the keys whose values these are. If one is empty, the fields stand in the
-	// message itself. A release that is too old leaves out the answer's key.
+	// message itself.
 	question, answer string
 	answerMarks      object
 
@@ -212,7 +205,7 @@ type keyed struct {
 }
 
 func readKeyed(message []byte, fields object) request {
-	for _, r := range released {
+	for _, r := range wireForms {
 		k, isKeyed := r.form.(keyed)
 		if !isKeyed || !k.fits(fields) {
 			continue
@@ -241,7 +234,7 @@ func (k keyed) fits(fields object) bool {
 		}
 	}
 
-	return !fields.has("topic") || fields.text("topic") == k.topic
+	return fields.text("topic") == k.topic
 }
 
 func (k keyed) writeQuestion(question any) ([]byte, error) {
@@ -257,7 +250,7 @@ func (k keyed) writeQuestion(question any) ([]byte, error) {
 func (keyed) readQuestion(body []byte, into any) error { return json.Unmarshal(body, into) }
 
 func (k keyed) writeAnswer(answer any, failed error) ([]byte, error) {
-	if k.empty == nil || errors.Is(failed, ErrTooOld) || errors.Is(failed, ErrNotMine) {
+	if k.empty == nil || errors.Is(failed, errUnknownCall) || errors.Is(failed, ErrNotMine) {
 		return nil, nil
 	}
 	if failed != nil {
@@ -278,9 +271,6 @@ func (k keyed) readAnswer(message []byte, into any) error {
 	var fields object
 	if err := lb.DecodeJSON(message, &fields); err != nil {
 		return err
-	}
-	if !fields.has(k.answer) {
-		return ErrTooOld
 	}
 
 	return json.Unmarshal(fields[k.answer], into)

@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"maps"
 	"reflect"
 	"testing"
 
@@ -14,8 +13,8 @@ import (
 
 type rawCall = group.Call[json.RawMessage, map[string]any]
 
-// exchange asks a peer that knows only this call and answers {"n":1}. change may alter the question on its way.
-func exchange(t *testing.T, name group.Name, question string, change func([]byte) []byte) (sent, received []byte) {
+// exchange asks a peer that knows only this call and answers {"n":1}.
+func exchange(t *testing.T, name group.Name, question string) (sent, received []byte) {
 	t.Helper()
 
 	calls := 0
@@ -27,7 +26,7 @@ func exchange(t *testing.T, name group.Name, question string, change func([]byte
 
 	_, err := rawCall(name).AskVia(t.Context(), func(ctx context.Context, message []byte) (_ []byte, err error) {
 		sent = message
-		received, err = g.AnswerWithin(ctx, change(message))
+		received, err = g.AnswerWithin(ctx, message)
 		return received, err
 	}, []byte(question))
 	if err != nil || calls != 1 {
@@ -43,17 +42,7 @@ func fieldsOf(message []byte) (fields map[string]any) {
 	return fields
 }
 
-// withoutTopic makes the question of an earlier release. Those also sent some keys with null.
-func withoutTopic(message []byte) []byte {
-	fields := map[string]any{"find_visit": nil}
-	maps.Copy(fields, fieldsOf(message))
-	delete(fields, "topic")
-	message, _ = json.Marshal(fields)
-
-	return message
-}
-
-func TestKeyedCallsKeepTheirReleasedForms(t *testing.T) {
+func TestKeyedCallsKeepTheirForms(t *testing.T) {
 	for name, c := range map[group.Name]struct{ question, sent, received string }{
 		group.Publisher:      {`{"stream":"s"}`, `{"topic":"admin","ask":"sessions","stream":"s","only_publisher":true}`, `{"n":1}`},
 		group.Sessions:       {`{}`, `{"topic":"admin","ask":"sessions"}`, `{"n":1}`},
@@ -86,12 +75,10 @@ func TestKeyedCallsKeepTheirReleasedForms(t *testing.T) {
 		group.ChannelEvents:  {`7`, `{"topic":"channel","events":7}`, `{"n":1,"understood":true}`},
 		group.ChannelReport:  {`{}`, `{"channels":{}}`, `{"n":1}`},
 	} {
-		sent, received := exchange(t, name, c.question, bytes.Clone)
+		sent, received := exchange(t, name, c.question)
 		if !reflect.DeepEqual(fieldsOf(sent), fieldsOf([]byte(c.sent))) || string(received) != c.received {
 			t.Errorf("%s: %s and %s; want %s and %s", name, sent, received, c.sent, c.received)
 		}
-
-		exchange(t, name, c.question, withoutTopic)
 	}
 }
 
@@ -100,15 +87,15 @@ func TestCallsToTheLeaderKeepTheirNumbers(t *testing.T) {
 		group.Explain: 2, group.Register: 3, group.SessionReport: 4, group.PlanDrain: 5, group.Endings: 6, group.Moves: 7,
 		group.LoadReport: 16, group.FixedStreams: 17, group.Capacity: 18, group.Rebalance: 19, group.Progress: 20,
 	} {
-		if sent, _ := exchange(t, name, "{}", bytes.Clone); !bytes.Equal(sent, []byte{number, '{', '}'}) {
+		if sent, _ := exchange(t, name, "{}"); !bytes.Equal(sent, []byte{number, '{', '}'}) {
 			t.Errorf("%s is sent as %q; want the number %d", name, sent, number)
 		}
 	}
 }
 
-func TestRefusalsOfReleasedLeadersAreUnderstood(t *testing.T) {
+func TestRefusalsOfTheLeaderAreUnderstood(t *testing.T) {
 	for text, want := range map[string]error{
-		"question between peers is malformed: kind 123": group.ErrTooOld,
+		"question between peers is malformed: kind 123": group.ErrNoAnswer,
 		"this peer does not lead":                       group.ErrNotMine,
 		"no leader":                                     group.ErrNoAnswer,
 	} {
@@ -116,6 +103,15 @@ func TestRefusalsOfReleasedLeadersAreUnderstood(t *testing.T) {
 		_, err := callDouble.AskVia(t.Context(), func(context.Context, []byte) ([]byte, error) { return nil, cause }, 1)
 		if !errors.Is(err, want) || !errors.Is(err, cause) || err.Error() != text {
 			t.Errorf("%q gives %v; want %v with that text", text, err, want)
+		}
+	}
+}
+
+func TestAnswerUnderAKeyMayBeNullButNotMissing(t *testing.T) {
+	for reply, want := range map[string]error{`{"visits":null}`: nil, `{}`: group.ErrNoAnswer, ``: group.ErrNoAnswer} {
+		send := func(context.Context, []byte) ([]byte, error) { return []byte(reply), nil }
+		if _, err := rawCall(group.FindVisit).AskVia(t.Context(), send, []byte("{}")); !errors.Is(err, want) {
+			t.Errorf("%q gives %v; want %v", reply, err, want)
 		}
 	}
 }
