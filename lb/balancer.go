@@ -36,9 +36,6 @@ var (
 	// ErrLimit means that a configured cap is reached.
 	ErrLimit = errors.New("limit reached")
 
-	// ErrOlderPeers means that a member's release cannot read what the change would write to the log.
-	ErrOlderPeers = errors.New("a peer runs an older release")
-
 	// ErrRefused, passed to FeedEnded, means that the origin works but has refused the publisher.
 	ErrRefused = errors.New("origin refused the publisher")
 	// ErrPassphrase is ErrRefused with its likely cause.
@@ -264,10 +261,6 @@ type Balancer interface {
 	// Evacuate is a Drain that also moves the streams away, if another origin can take them. Sessions
 	// that are not Movable end when their stream moves. With a deadline, their stream stays until then.
 	Evacuate(ctx context.Context, id OriginID, deadline time.Time) error
-
-	// CanMove returns ErrOlderPeers while a member runs an older release. Until it is upgraded there
-	// are no copies, Evacuate is Drain, and Move ends the sessions.
-	CanMove() error
 
 	// Explain is a dry run of Acquire.
 	Explain(ctx context.Context, w Want) (Explanation, error)

@@ -31,8 +31,7 @@ type Loads interface {
 	// It may wait a few seconds for the audiences of new streams.
 	PlanRebalance(ctx context.Context, maxMoves int) (RebalancePlan, error)
 
-	// StartRebalance makes such a plan and lets the leader carry it out, instead of any earlier one. It
-	// returns ErrOlderPeers while streams cannot move without a cut.
+	// StartRebalance makes such a plan and lets the leader carry it out, instead of any earlier one.
 	StartRebalance(ctx context.Context, maxMoves int) (RebalancePlan, error)
 
 	// Rebalance returns the progress of the leader's latest rebalance. CancelRebalance first drops the

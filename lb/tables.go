@@ -73,8 +73,4 @@ type Store interface {
 	// Save returns nil when this peer's disk has all that Tables had at the call. Only then does the peer
 	// enforce it after a restart without the others.
 	Save() error
-
-	// AllReadTables returns ErrOlderPeers while a member runs a release without tables. Check it before
-	// a write that is only safe if every member enforces it.
-	AllReadTables() error
 }

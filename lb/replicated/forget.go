@@ -172,7 +172,6 @@ func isReplaced(state *fsm.Snapshot, o *lb.Origin) bool {
 }
 
 // ForgetOrigin is Remove for an origin that may return. It then gets its drain and its weight back.
-// If it has either, ForgetOrigin returns lb.ErrOlderPeers while a member could not store them.
 func (a *archive) ForgetOrigin(ctx context.Context, id lb.OriginID) error {
 	state := a.replica.snapshot.Load()
 	o, known := state.Origin(id)

@@ -67,9 +67,6 @@ func (s *sharedLog) Decisive() error {
 	return nil
 }
 
-// CanMove implements lb.Balancer.
-func (*sharedLog) CanMove() error { return nil }
-
 // propose commits commands in one entry, and returns the error of the first.
 func (s *sharedLog) propose(ctx context.Context, commands ...fsm.Command) error {
 	node, err := s.running()

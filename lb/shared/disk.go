@@ -166,7 +166,7 @@ func (s *Store) ForSuccessor() fsm.Tables {
 		return s.known.Copy()
 	}
 
-	// A release without tables must refuse the state, because it would not enforce them.
+	// The disk has all items, so the state needs only the identity of their fleet.
 	homes := fsm.NewTables()
 	for _, home := range homesOf(s.known) {
 		homes.Merge(home)

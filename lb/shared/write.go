@@ -32,9 +32,6 @@ func undecided(cause error) error {
 	return undecidedError{"the change may not be in force, so repeat it", cause}
 }
 
-// AllReadTables implements [lb.Store].
-func (*Store) AllReadTables() error { return nil }
-
 // joinedLog returns the log, once all items of this peer are known to belong to its fleet.
 func (s *Store) joinedLog(ctx context.Context) (Log, error) {
 	log := s.log.Load()
