@@ -85,7 +85,7 @@ func TestLocalEndpoint(t *testing.T) {
 	}
 	requireAnswer(t, c, again)
 
-	if reply := b.Answer([]byte(`{"find":"` + ticket.Ufrag + `"}`)); reply != nil {
+	if reply := b.Answer([]byte(`{"topic":"webrtc","find":"` + ticket.Ufrag + `"}`)); reply != nil {
 		t.Errorf("another peer got %s; want no ticket for a local session", reply)
 	}
 	end.ends = errors.New("done")

@@ -199,7 +199,7 @@ func TestLookupsAreRateLimited(t *testing.T) {
 func TestPeerReturnsKnownTickets(t *testing.T) {
 	b := newFixture(t, "127.0.0.1:0", Config{})
 	find := func(name string) (t Ticket, ok bool) {
-		answer := b.Answer([]byte(`{"find":"` + name + `"}`))
+		answer := b.Answer([]byte(`{"topic":"webrtc","find":"` + name + `"}`))
 		return t, json.Unmarshal(answer, &t) == nil
 	}
 	waits := b.unroutedTicket(true)
@@ -214,7 +214,7 @@ func TestPeerReturnsKnownTickets(t *testing.T) {
 	if _, ok := find("nothing0"); ok {
 		t.Error("an unknown ufrag is answered")
 	}
-	for _, garbage := range []string{"", "{", "[]", "null", `{"find":7}`, strings.Repeat("[", 100_000)} {
+	for _, garbage := range []string{"", "{", "[]", "null", `{"topic":"webrtc","find":7}`, strings.Repeat("[", 100_000)} {
 		if answer := b.Answer([]byte(garbage)); answer != nil {
 			t.Errorf("Answer to %.20q = %q; want nothing", garbage, answer)
 		}
@@ -222,7 +222,7 @@ func TestPeerReturnsKnownTickets(t *testing.T) {
 	// The other peer has the media now, and holds the stream.
 	b.sweep(time.Now().Add(handoverGrace + time.Second))
 	requireEnd(t, s, errNoMedia)
-	b.Answer([]byte(`{"ended":"` + runs.ID + `"}`))
+	b.Answer([]byte(`{"topic":"webrtc","ended":"` + runs.ID + `"}`))
 	requireNoState(t, b)
 }
 
