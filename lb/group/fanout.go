@@ -22,9 +22,6 @@ type Gaps struct {
 	Silent []string // never nil
 }
 
-// All returns the names.
-func (g Gaps) All() []string { return g.Silent }
-
 // AskEach asks peers side by side. It yields this peer's reply first, and then the others as they arrive. If
 // the caller stops early, the remaining calls are canceled.
 func (c Call[Q, A]) AskEach(ctx context.Context, to Peers, question Q) iter.Seq[Reply[A]] {

@@ -22,8 +22,8 @@ func (a *keysAPI) endShow(r *http.Request, request client.EndShowRequest) (objec
 		return nil, err
 	}
 
-	if missing := gaps.All(); len(missing) > 0 {
-		jsonapi.Warn(r, "an encoder at these peers stays connected, because they are silent or too old: "+strings.Join(missing, ", "))
+	if len(gaps.Silent) > 0 {
+		jsonapi.Warn(r, "an encoder at these peers stays connected, because they are silent: "+strings.Join(gaps.Silent, ", "))
 	}
 
 	return jsonapi.WithData(client.EndedShow{HadEncoder: hadEncoder}), nil

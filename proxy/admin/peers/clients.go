@@ -107,7 +107,7 @@ func (g *Group) clients(ctx context.Context, call group.Call[clientsQuestion, Cl
 	all.dropDuplicates()
 	all.Listed = all.Listed[:min(len(all.Listed), limitUpTo(q.Limit, maxClients))]
 
-	return all, gaps.All()
+	return all, gaps.Silent
 }
 
 func (o Own) fixed(q clientsQuestion) (own Clients) {

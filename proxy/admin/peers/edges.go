@@ -99,6 +99,7 @@ func collectWithEdges[Q, A any](
 		replies = append(replies, reply)
 	}
 	gaps.Silent = append(gaps.Silent, silent...)
+	slices.Sort(gaps.Silent)
 
 	return replies, gaps
 }

@@ -40,7 +40,7 @@ func (g *Group) AwaitKeyChange(ctx context.Context, change streamkey.Change) (un
 		for _, r := range replies {
 			confirmed[r.Peer] = r.Answer.IsSaved
 		}
-		for _, name := range gaps.All() {
+		for _, name := range gaps.Silent {
 			confirmed[name] = false
 		}
 

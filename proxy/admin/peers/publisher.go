@@ -31,7 +31,7 @@ type Publisher struct {
 // Publishers asks the other peers for their publishers of a stream.
 func (g *Group) Publishers(ctx context.Context, stream lb.Stream) (found sessions.Publishers) {
 	replies, gaps := collect(ctx, callPublisher, g.holders(stream), selection{Stream: stream.String()})
-	found.Incomplete = len(gaps.All()) > 0
+	found.Incomplete = len(gaps.Silent) > 0
 
 	for _, r := range replies {
 		if r.Answer.Publisher.Present {

@@ -83,7 +83,7 @@ func (g *Group) Sessions(ctx context.Context, of lb.Stream, limit int) (listed [
 		}
 	}
 
-	return listed, total, gaps.All()
+	return listed, total, gaps.Silent
 }
 
 // OpenSessions is Sessions in the form of the session table.
@@ -136,7 +136,7 @@ func (g *Group) Kick(ctx context.Context, id uint64, peer string) (found bool, s
 
 	found = slices.ContainsFunc(append(replies, ofEdges...), func(r group.Reply[kickAnswer]) bool { return r.Answer.Kicked })
 
-	return found, append(gaps.All(), silent...)
+	return found, append(gaps.Silent, silent...)
 }
 
 func (o Own) kick(q kickQuestion, self string) kickAnswer {

@@ -39,7 +39,7 @@ func (g *Group) Traffic(ctx context.Context, limit int) (replies []group.Reply[T
 		a.Streams = firstOf(a.Streams, limitUpTo(limit, maxStreams))
 	})
 
-	return replies, gaps.All()
+	return replies, gaps.Silent
 }
 
 func (o Own) traffic(q trafficQuestion) (a Traffic) {
@@ -82,7 +82,7 @@ func (g *Group) Rates(ctx context.Context) (rates []sessions.Rate, silent []stri
 		}
 	}
 
-	return rates, gaps.All()
+	return rates, gaps.Silent
 }
 
 func (o Own) rates(group.Nothing) ratesAnswer { return ratesAnswer{o.Table.Rates()} }
