@@ -51,7 +51,7 @@ type Group struct {
 
 // New returns the group of a single peer, which leads.
 func New(id, name string) *Group {
-	g := &Group{self: Member{ID: id, Name: name, State: Alive, KeepsVisits: true}}
+	g := &Group{self: Member{ID: id, Name: name, State: Alive}}
 	g.backend.Store(g.withDefaults(Backend{}))
 
 	return g

@@ -36,8 +36,6 @@ type Member struct {
 	State State
 	Addr  netip.Addr // zero: unknown
 
-	// KeepsVisits is false for a release that does not know [FindVisit].
-	KeepsVisits bool
 }
 
 // Self returns this peer.

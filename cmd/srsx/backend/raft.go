@@ -99,7 +99,7 @@ func (g *Raft) known() []group.Member {
 func fromGossip(list []gossip.Member) []group.Member {
 	members := make([]group.Member, len(list))
 	for i, m := range list {
-		members[i] = group.Member{ID: m.ID, Name: m.Name, State: group.State(m.State.String()), Addr: m.Gossip.Addr(), KeepsVisits: m.KeepsVisits}
+		members[i] = group.Member{ID: m.ID, Name: m.Name, State: group.State(m.State.String()), Addr: m.Gossip.Addr()}
 	}
 
 	return members

@@ -209,7 +209,7 @@ func (g *Redis) known() []group.Member {
 func (g *Redis) withLease() (members []group.Member) {
 	for _, p := range g.Peers() {
 		addr, _ := netip.ParseAddr(p.Addr) // it may be a name
-		members = append(members, group.Member{ID: p.ID, Name: p.Name, State: group.Alive, Addr: addr, KeepsVisits: p.KeepsVisits})
+		members = append(members, group.Member{ID: p.ID, Name: p.Name, State: group.Alive, Addr: addr})
 	}
 
 	return members

@@ -41,7 +41,7 @@ func Backend(name string, peers map[string]Peer) group.Backend {
 		Live: func() (live []group.Member) {
 			for other := range peers {
 				if other != name {
-					live = append(live, group.Member{ID: other, Name: other, State: group.Alive, KeepsVisits: true})
+					live = append(live, group.Member{ID: other, Name: other, State: group.Alive})
 				}
 			}
 
