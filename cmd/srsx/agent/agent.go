@@ -160,6 +160,11 @@ func (a *agent) run(ctx context.Context) (err error) {
 	ctx, cancel := context.WithCancel(jobs.WithRegistry(ctx, &a.jobs))
 	defer cancel()
 
+	err = a.ports.CheckPredecessor(ctx)
+	if err != nil {
+		return err
+	}
+
 	a.warnIgnored(ctx, a.config)
 	err = a.openDataDir(ctx)
 	if err != nil {

@@ -31,12 +31,11 @@ func (p *drainProgress) step(ctx context.Context) (pending string, err error) {
 	if origin.State == "up" {
 		return "", errors.New("the drain was cancelled: the origin takes new streams again")
 	}
-	moving := origin.Moving
 	left := origin.Streams - origin.Found
 	var check originCheck
 	// No deadline ends a found stream, so it counts only until then.
 	overdue := p.IsSet("deadline") && origin.DrainUntil == nil
-	if moving && !overdue && !p.Bool("skip-found") {
+	if origin.Moving && !overdue && !p.Bool("skip-found") {
 		left = origin.Streams
 		if left == 0 {
 			err = p.api.Get(ctx, p.originPath()+"/check", &check)
@@ -55,7 +54,7 @@ func (p *drainProgress) step(ctx context.Context) (pending string, err error) {
 		p.explainAt = time.Now().Add(stallTime)
 		p.print(nil)
 	}
-	if moving && time.Now().After(p.explainAt) {
+	if origin.Moving && time.Now().After(p.explainAt) {
 		p.explain(ctx, check.Published)
 	}
 	return "still has " + plural(left, "stream") + "; the drain continues", nil
