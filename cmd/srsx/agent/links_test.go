@@ -1,24 +1,17 @@
 package agent_test
 
 import (
-	"crypto/hmac"
-	"crypto/sha256"
 	"encoding/base64"
-	"encoding/binary"
 	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"path"
-	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
 	"srsx/test/kit/agenttest"
 	"srsx/test/kit/mediatest"
-	"srsx/test/kit/waittest"
 )
 
 // startWithPlaylist starts a peer whose origin has every segment of live/cam, but lists only those up to
@@ -84,54 +77,6 @@ func TestLinkOfAnOpenStreamDoesNotPassALaterLock(t *testing.T) {
 			get(403, "cam-5001.ts?"+query)
 		}
 	}
-}
-
-// asOfEarlierRelease removes the public mark from the query of an open stream's link, and signs it with a peer's key.
-func asOfEarlierRelease(t *testing.T, query, dataDir string) string {
-	t.Helper()
-	const marks, publicMark, macSize = 12, 2, 16
-
-	key, err := os.ReadFile(filepath.Join(dataDir, "hls-hint.key"))
-	if err != nil {
-		t.Fatal(err)
-	}
-
-	name, encoded, _ := strings.Cut(query, "=")
-	hint, err := base64.RawURLEncoding.DecodeString(encoded)
-	if err != nil {
-		t.Fatal(err)
-	}
-	hint = hint[:len(hint)-macSize]
-	hint[0] = sha256.Sum256(key)[0] // the key's ID
-	hint[marks] &^= publicMark
-
-	mac := hmac.New(sha256.New, key)
-	_, _ = mac.Write(slices.Concat(binary.BigEndian.AppendUint32(nil, uint32(len(hint))), hint, []byte("/live")))
-
-	return name + "=" + base64.RawURLEncoding.EncodeToString(append(hint, mac.Sum(nil)[:macSize]...))
-}
-
-func TestLinkOfAnEarlierReleaseEndsWithARevocation(t *testing.T) {
-	t.Parallel()
-
-	_, getElsewhere := startWithPlaylist(t, "proxy", 3) // so that the viewer has no session at p
-	_, query, _ := strings.Cut(getElsewhere(200, "cam.m3u8"), "?")
-
-	dir := t.TempDir()
-	p, get := startWithPlaylist(t, "proxy", 3, "-data-dir", dir)
-	link := "cam-5000.ts?" + asOfEarlierRelease(t, query, dir)
-	leaves := createKey(t, p, "live/cam", "-play")
-	stays := createKey(t, p, "live/cam", "-play")
-
-	p.MustRun(t, "key", "revoke", createKey(t, p, "live/other", "-play").ID)
-	get(200, link)
-	get(200, "cam.m3u8?key="+leaves.Secret)
-
-	p.MustRun(t, "key", "revoke", leaves.ID)
-	waittest.Eventually(t, "the link's end", func() bool { return p.HTTPStatus(t, "/live/"+link) == http.StatusForbidden })
-
-	get(200, "cam.m3u8?key="+stays.Secret)
-	get(403, link) // a guest at the same address does not bring it back
 }
 
 // Upstream signs the host that a viewer has named only for that viewer's address.

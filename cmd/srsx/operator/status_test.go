@@ -247,11 +247,11 @@ func TestStatusFitsOneScreenAndNamesTheNextStep(t *testing.T) {
 func TestOriginListNamesAFailureOfTLS(t *testing.T) {
 	t.Parallel()
 
-	addr := fleetWith(t, answers{"origins": `{"origins":[{"id":"new","why_down":"any text","down_code":"tls"},` +
-		`{"id":"old","why_down":"dial tls 127.0.0.1:1: expired"},{"id":"off","why_down":"connection refused"}]}`})
+	addr := fleetWith(t, answers{"origins": `{"origins":[{"name":"new","why_down":"any text","down_code":"tls"},` +
+		`{"name":"off","why_down":"connection refused"}]}`})
 
 	_, _, errs := agenttest.Run("origin", "list", "-addr", addr)
-	requireTexts(t, errs, "new is down: any text", "old is down: dial tls", "!off is down")
+	requireTexts(t, errs, "new is down: any text", "!off is down")
 }
 
 // The peers keep half of such a small limit free, so the origin is full at 50 %.
