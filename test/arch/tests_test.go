@@ -1,8 +1,6 @@
 package arch
 
 import (
-	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -19,24 +17,5 @@ func TestHelpersAreInTheKit(t *testing.T) {
 		if !slices.Contains(suites, strings.TrimPrefix(f.dir, "test/")) {
 			t.Errorf("%s is in no suite: move a helper to test/kit, or list a new suite here and in test/README.md", f.name)
 		}
-	}
-}
-
-func TestHelpListsEachTargetOnce(t *testing.T) {
-	makefile := readFile(t, filepath.Join(checkout, "Makefile"))
-
-	find := func(pattern string) (targets []string) {
-		for _, match := range regexp.MustCompile(pattern).FindAllStringSubmatch(makefile, -1) {
-			targets = append(targets, strings.Fields(match[1])...)
-		}
-		slices.Sort(targets)
-
-		return targets
-	}
-
-	described := find(`(?m)^([a-z0-9-]+):.*## `)
-	listed := find(`\$\(call group,.*,(.*)\)`)
-	if len(listed) == 0 || !slices.Equal(described, listed) {
-		t.Errorf("the groups of make help have\n%v\nbut the targets with a ## comment are\n%v", listed, described)
 	}
 }

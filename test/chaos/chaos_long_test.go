@@ -5,7 +5,9 @@ package chaos
 import (
 	"flag"
 	"fmt"
+	"math/rand/v2"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 	"sync"
@@ -19,6 +21,7 @@ func TestMain(m *testing.M) { peertest.Main(m) }
 
 var (
 	full = flag.Bool("full", false, "run every nemesis and write the tables to test/artifacts")
+	seed = flag.Uint64("seed", 0, "run the four nemeses that this seed draws from all; 0: the usual few")
 	runs = flag.Int("runs", 1, "how often each nemesis runs")
 	srsx = flag.String("srsx", "", "binary to test (default: built from source)")
 	soak = flag.Duration("soak", 0, "run the soak for this long and write its table to test/artifacts")
@@ -26,10 +29,7 @@ var (
 
 func TestPromisesHoldUnderFaults(t *testing.T) {
 	t.Parallel()
-	nemeses := Few()
-	if *full {
-		nemeses = All()
-	}
+	nemeses := chosenNemeses()
 	reports := make([][]Report, len(nemeses))
 	var mu sync.Mutex // guards reports
 	if *full {
@@ -50,6 +50,19 @@ func TestPromisesHoldUnderFaults(t *testing.T) {
 			})
 		}
 	}
+}
+
+func chosenNemeses() []Nemesis {
+	if *full {
+		return All()
+	}
+	if *seed == 0 {
+		return Few()
+	}
+
+	all := All()
+	rand.New(rand.NewPCG(*seed, 0)).Shuffle(len(all), reflect.Swapper(all))
+	return all[:4]
 }
 
 // publish writes the table if every nemesis has run.

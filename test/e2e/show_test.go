@@ -19,7 +19,7 @@ import (
 
 var timed = flag.Bool("timed", false, "also check how long failovers and drains take; needs an idle machine")
 
-// requireTime logs a duration. With -timed it also checks it. `make long` sets that flag for the
+// requireTime logs a duration. With -timed it also checks it. `make explore` sets that flag for the
 // tests whose names end in InTime, and runs them one at a time.
 func requireTime(t *testing.T, what string, took, limit time.Duration) {
 	t.Helper()

@@ -6,5 +6,5 @@
 // A channel show has two encoders, a slate and outputs. It is held to the table in
 // docs/reference/channels.md.
 //
-// make test-all runs the fixed shows. make real adds the known failures, the seeded shows and an hour on a channel.
+// test/tools/suites.sh says which tests belong to make test-all, make gate and make explore.
 package real

@@ -36,7 +36,7 @@ const hlsPlayer = `(() => {
 	(window.viewers ??= []).push(player);
 })()`
 
-// A browser at the live edge needs an idle machine, so only make real runs this test.
+// A browser at the live edge needs an idle machine, so only make gate runs this test.
 func TestHardChangesOfLowLatencyHLS(t *testing.T) {
 	t.Parallel()
 	for _, p := range origins(t) {

@@ -52,7 +52,7 @@ func (all strictPlayers) check(p *performance) {
 	}
 }
 
-// The players need an idle machine, so only make real runs these shows, and one at a time.
+// The players need an idle machine, so only make explore runs these shows, and one at a time.
 func TestStrictPlayers(t *testing.T) {
 	shows := make(map[string]show)
 	for name, e := range map[string]event{"crash": {action: killOrigin}, "hang": {action: hangOrigin}, "drain": {action: drain}} {

@@ -7,10 +7,7 @@
 // of sessions, and draws what operators do. A fault that a seed has found becomes a written scenario; see scene_test.go.
 //
 // A seed fixes what is drawn, but Go still chooses the order of goroutines. So with plain go test, two
-// runs of a seed differ. make simulate fixes that order too, with test/tools/repeatable.sh:
-//
-//	make simulate                         10,000 seeds
-//	make simulate TEST=TestLaws SEED=42   one seed, with its trace
+// runs of a seed differ. test/tools/simulate.sh fixes that order too.
 //
 // One test runs a large fleet on hashicorp/raft instead, and counts what its leader sends:
 //

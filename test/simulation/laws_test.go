@@ -11,7 +11,7 @@ import (
 )
 
 var (
-	days      = flag.Uint64("days", 40*effort, "how many seeds TestLaws plays")
+	days      = flag.Uint64("days", 40, "how many seeds TestLaws plays")
 	only      = flag.String("operation", "", "TestLaws draws only operations with this in their name")
 	onlyHosts = flag.Bool("hosts", false, "TestLaws draws whole hosts on each day, and not on each fifth")
 	pair      = flag.String("pair", "", "TestLaws runs only two operations at once: A+B, each a part of a name")

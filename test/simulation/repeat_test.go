@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// TestRunsRepeat needs the overlay of test/tools/repeatable.sh. make simulate sets the tag together with that.
+// TestRunsRepeat needs the overlay of test/tools/repeatable.sh. test/tools/simulate.sh sets the tag together with that.
 func TestRunsRepeat(t *testing.T) {
 	for _, s := range chosenSeeds(20) {
 		if !slices.Equal(play(t, s).trace, play(t, s).trace) {

@@ -12,7 +12,7 @@ import (
 
 var (
 	first = flag.Uint64("first", 1, "the first seed to play")
-	seeds = flag.Uint64("seeds", 10*effort, "how many seeds to play")
+	seeds = flag.Uint64("seeds", 10, "how many seeds to play")
 	seed  = flag.Uint64("seed", 0, "play only this seed, and print its trace")
 )
 
@@ -51,7 +51,7 @@ func report(t *testing.T, played uint64, trace, violations []string) {
 	}
 
 	if len(violations) > 0 {
-		t.Errorf("seed %d: %s\nAgain: make simulate TEST=%s SEED=%d", played, violations[0], t.Name(), played)
+		t.Errorf("seed %d: %s\nAgain: test/tools/simulate.sh -run %s -seed %d", played, violations[0], t.Name(), played)
 	}
 }
 

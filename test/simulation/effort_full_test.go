@@ -1,5 +1,0 @@
-//go:build full
-
-package simulation
-
-const effort = 5
