@@ -31,7 +31,7 @@ type file struct {
 func (f file) test() bool { return strings.HasSuffix(f.name, "_test.go") || helper(f.dir) }
 
 // helper reports whether a package exists for tests only.
-func helper(dir string) bool { return within(dir, "test") || strings.HasSuffix(dir, "test") }
+func helper(dir string) bool { return within(dir, "test") }
 
 func within(dir, root string) bool { return dir == root || strings.HasPrefix(dir, root+"/") }
 
