@@ -3,10 +3,8 @@
 package spelling
 
 import (
-	"cmp"
 	"flag"
 	"fmt"
-	"os/exec"
 	"regexp"
 	"slices"
 	"strings"
@@ -41,8 +39,6 @@ func TestSpellings(t *testing.T) {
 	if binary != "" && !strings.HasPrefix(binary, "/") {
 		binary = peertest.BuildCommit(t, binary)
 	}
-	help, _ := exec.CommandContext(t.Context(), cmp.Or(binary, peertest.Binary()), "agent", "-h").CombinedOutput()
-	hasRTSP := binary == "" || strings.Contains(string(help), "-rtsp") // older releases lack it
 
 	found, missing := products(t)
 	results.missing = missing
@@ -50,9 +46,6 @@ func TestSpellings(t *testing.T) {
 		for _, r := range roles {
 			tested := p
 			tested.protocols = r.protocols(p)
-			if !hasRTSP {
-				tested.protocols = slices.DeleteFunc(tested.protocols, func(via *protocol) bool { return via == rtspPlay || via == rtspPublish })
-			}
 			if len(tested.protocols) == 0 {
 				continue
 			}

@@ -32,7 +32,7 @@ func (m *Manager) Diff(ctx context.Context, r client.ConfigRequest) (client.Conf
 }
 
 // Apply is Diff, and then commits the new version and waits for the peers to confirm it. It returns
-// lb.ErrConflict if r is not based on the current version, or if a member is too old to enforce it.
+// lb.ErrConflict if r is not based on the current version.
 func (m *Manager) Apply(ctx context.Context, r client.ConfigRequest, by string) (client.ConfigChange, error) {
 	p, err := m.plan(ctx, r)
 	if err != nil {

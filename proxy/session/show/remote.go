@@ -40,7 +40,7 @@ type Remote struct {
 	canTell   atomic.Bool        // an upstream has ever answered with status 200
 }
 
-// Latest returns the latest show of a stream. It is zero if the upstreams cannot tell: they are no peers or too old, or
+// Latest returns the latest show of a stream. It is zero if the upstreams cannot tell: they are no peers, or
 // their HTTP port is closed to this edge. If one has told before, their silence is an error. Callers share a question.
 func (r *Remote) Latest(ctx context.Context, stream lb.Stream, proof string) (Show, error) {
 	answer, err, _ := r.questions.Do(stream.String(), func() (any, error) {
