@@ -19,7 +19,10 @@ import (
 	"srsx/test/kit/waittest"
 )
 
-const paidRules = `access: {play: [{match: ["paid/*"], keys: [3f9c1d7e5b2a8046]}, {allow: all}]}` + "\n"
+const (
+	paidKey   = "3f9c1d7e5b2a8046"
+	paidRules = `access: {play: [{match: ["paid/*"], keys: [` + paidKey + `]}, {allow: all}]}` + "\n"
+)
 
 func yamlFile(t *testing.T, text string) string {
 	t.Helper()
