@@ -14,7 +14,7 @@ import (
 )
 
 var (
-	against       = flag.String("against", peertest.FirstRelease, "commit, or absolute path of a binary, that BenchmarkAgainst compares with")
+	against       = flag.String("against", peertest.LastRelease, "commit, or absolute path of a binary, that BenchmarkAgainst compares with")
 	againstRounds = flag.Int("rounds", 5, "rounds of four measurements for each load of BenchmarkAgainst")
 )
 

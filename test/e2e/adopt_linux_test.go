@@ -3,7 +3,6 @@
 package e2e
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -96,7 +95,6 @@ type adoption struct {
 	program realorigin.Program
 	kind    serverKind
 	clip    string
-	adopter string // the binary that runs adopt; default: this release
 
 	lan            *netns.Network
 	hosts          map[string]*netns.Host
@@ -185,7 +183,7 @@ func (a *adoption) switchOver() {
 	alone.Kill()
 
 	// The second origin gets a copy, and the first one the printed changes.
-	adopt := cmp.Or(a.adopter, "srsx") + " adopt " + main + " " + a.kind.flags
+	adopt := "srsx adopt " + main + " " + a.kind.flags
 	entry := a.server.Shell(t, a.names.Replace(adopt+" -origin-ip SECOND -peers SERVER -copy "+a.second.Dir+"/copy"+a.ext+" 2>/dev/null | tail -n 1"))
 	a.server.Shell(t, adopt+" -o srsx.yaml >report; patch -d / -p1 <report")
 

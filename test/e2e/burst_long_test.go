@@ -18,18 +18,18 @@ func TestManyPeersJoinAndLeaveWhileTheLeaderDies(t *testing.T) {
 	t.Parallel()
 	heavy(t)
 	f := startFleet(t, 5)
-	join := func(name, binary string) *peertest.Peer {
+	join := func(name string) *peertest.Peer {
 		return peertest.Start(t, peertest.Options{
-			Node: name, Binary: binary, NotReady: true,
+			Node: name, NotReady: true,
 			Flags: []string{"-non-voter", peertest.Patient(), "-retry-join", f.peers[0].Gossip + "," + f.peers[1].Gossip},
 		})
 	}
-	old := join("old", peertest.BuildCommit(t, peertest.FirstRelease))
-	old.AwaitReady(t)
+	early := join("early")
+	early.AwaitReady(t)
 	leader := f.peers[f.leader(t, 0)]
-	peers := append(slices.DeleteFunc(slices.Clone(f.peers), func(p *peertest.Peer) bool { return p == leader }), old)
+	peers := append(slices.DeleteFunc(slices.Clone(f.peers), func(p *peertest.Peer) bool { return p == leader }), early)
 	for i := range 24 {
-		peers = append(peers, join(fmt.Sprint("new", i), ""))
+		peers = append(peers, join(fmt.Sprint("new", i)))
 		if i == 17 {
 			waittest.Within(t, time.Minute, "the cluster is large", func() bool { return raftPeers(t, leader) > 20 })
 			leader.Kill()
@@ -53,7 +53,7 @@ func TestManyPeersJoinAndLeaveWhileTheLeaderDies(t *testing.T) {
 	}
 	awaitRaftPeers(t, staying, len(staying)+1)
 	register(t, &fleet{peers: staying}, "o")
-	awaitPublishing(t, startEncoders(t, live(old.RTMP), "s", 1))
+	awaitPublishing(t, startEncoders(t, live(early.RTMP), "s", 1))
 	requireNoLoss(t, startViewers(t, live(staying[len(staying)-1].RTMP), "s", 1), 25)
 }
 

@@ -18,7 +18,7 @@ import (
 
 func TestQuestionToAllPeersByTheDocs(t *testing.T) {
 	withCall := buildQuestionRecipe(t)
-	options := []peertest.Options{{Binary: withCall}, {Binary: withCall}, {}, {Binary: peertest.BuildCommit(t, "c0983238")}}
+	options := []peertest.Options{{Binary: withCall}, {Binary: withCall}, {}}
 
 	t.Run("single", func(t *testing.T) {
 		awaitUptimes(t, withCall, peertest.Start(t, options[0]), `NAME SECONDS peer1 \d+`)
@@ -29,16 +29,16 @@ func TestQuestionToAllPeersByTheDocs(t *testing.T) {
 	}
 }
 
-// checkFleetUptimes expects two peers with the call, and then two without it.
+// checkFleetUptimes expects two peers with the call, and then one without it.
 func checkFleetUptimes(t *testing.T, binary string, f *fleet) {
 	t.Helper()
-	const tooOld = `.* peer3 runs an older release .* peer4 runs an older release `
-	awaitUptimes(t, binary, f.peers[0], tooOld+`NAME SECONDS peer1 [1-9]\d* peer2 [1-9]\d*`)
+	const lacksCall = ` .* peer3 did not answer`
+	awaitUptimes(t, binary, f.peers[0], `NAME SECONDS peer1 [1-9]\d* peer2 [1-9]\d*`+lacksCall)
 
 	f.peers[1].Signal(t, syscall.SIGSTOP)
 	defer f.peers[1].Signal(t, syscall.SIGCONT)
 
-	awaitUptimes(t, binary, f.peers[0], tooOld+`NAME SECONDS peer1 \d+ .* peer2 did not answer`)
+	awaitUptimes(t, binary, f.peers[0], `NAME SECONDS peer1 \d+ .* peer2 did not answer`+lacksCall)
 }
 
 // awaitUptimes waits until the words that the command prints match a pattern.

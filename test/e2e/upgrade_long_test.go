@@ -19,7 +19,7 @@ import (
 	"srsx/test/kit/waittest"
 )
 
-// oldFleet is a fleet that starts on an earlier release, built from the git history.
+// oldFleet is a fleet that starts on the last release, built from the git history.
 type oldFleet struct {
 	*fleet
 
@@ -28,15 +28,15 @@ type oldFleet struct {
 }
 
 // startOldFleet runs three peers, or one if the backend is memory.
-func startOldFleet(t *testing.T, release, backend string) *oldFleet {
+func startOldFleet(t *testing.T, backend string) *oldFleet {
 	t.Helper()
-	return startOldFleetWith(t, release, backend, "")
+	return startOldFleetWith(t, backend, "")
 }
 
 // startOldFleetWith also gives each peer a configuration file with this text.
-func startOldFleetWith(t *testing.T, release, backend, config string) *oldFleet {
+func startOldFleetWith(t *testing.T, backend, config string) *oldFleet {
 	t.Helper()
-	f := &oldFleet{binary: peertest.BuildCommit(t, release)}
+	f := &oldFleet{binary: peertest.BuildCommit(t, peertest.LastRelease)}
 	c := peertest.Cluster{Config: config, Launch: func(o peertest.Options) *peertest.Peer {
 		o.Binary = f.binary
 		p := install(t, o)
@@ -58,11 +58,16 @@ func startOldFleetWith(t *testing.T, release, backend, config string) *oldFleet 
 // upgrade replaces the binary with the current one and restarts the peer by SIGUSR2.
 func (p *installed) upgrade(t *testing.T) {
 	t.Helper()
-	p.replace(t, peertest.Binary())
+	p.restartInto(t, peertest.Binary())
+}
+
+func (p *installed) restartInto(t *testing.T, binary string) {
+	t.Helper()
+	p.replace(t, binary)
 	p.restart(t)
 	p.AwaitReady(t)
-	if running, err := os.Readlink(fmt.Sprintf("/proc/%d/exe", p.pid)); running != peertest.Binary() {
-		t.Fatalf("%s runs %q, %v; want the current binary", p.Node, running, err)
+	if running, err := os.Readlink(fmt.Sprintf("/proc/%d/exe", p.pid)); running != binary {
+		t.Fatalf("%s runs %q, %v; want %s", p.Node, running, err, binary)
 	}
 }
 
@@ -91,40 +96,24 @@ func (f *oldFleet) requireNewStreams(t *testing.T, prefix string) {
 	}
 }
 
-// requireHealthBesideOlderPeers needs a fleet in which only the first peer is newer than the release.
-func (f *oldFleet) requireHealthBesideOlderPeers(t *testing.T, release string) {
+// requireHealthAcrossReleases needs a fleet in which only the first peer is upgraded.
+func (f *oldFleet) requireHealthAcrossReleases(t *testing.T) {
 	t.Helper()
 	for i, name := range []string{"at-new", "at-old"} {
 		awaitPublishing(t, []*encoder{startEncoder(t, live(f.peers[i].RTMP), name)})
 	}
 	awaitReport(t, f.peers[0], "live/at-new", func(r client.HealthReport) bool { return r.BitRate > 0 })
-	awaitReport(t, f.peers[0], "live/at-old", func(r client.HealthReport) bool {
-		releases := peertest.Releases()
-		if measures := slices.Index(releases, release) >= slices.Index(releases, "c0983238"); measures {
-			return r.BitRate > 0 && r.Peer == f.peers[1].Node
-		}
-
-		return r.Verdict == "unmeasured" && slices.Contains(slices.Concat(r.Outdated, r.Silent), f.peers[1].Node)
-	})
+	awaitReport(t, f.peers[0], "live/at-old", func(r client.HealthReport) bool { return r.BitRate > 0 && r.Peer == f.peers[1].Node })
 }
 
-func TestUpgradeFromEachRelease(t *testing.T) {
-	t.Parallel()
-	for _, release := range peertest.Releases() {
-		t.Run(release+" loses no frame", func(t *testing.T) { upgradeLosesNoFrame(t, release) })
-		t.Run(release+" keeps UDP flows", func(t *testing.T) { upgradeKeepsUDPFlows(t, release) })
-		t.Run(release+" lets either release lead", func(t *testing.T) { eitherReleaseLeads(t, release) })
-		t.Run(release+" opens its data and rolls back", func(t *testing.T) { dataOpensAndRollsBack(t, release) })
-	}
-}
-
-func upgradeLosesNoFrame(t *testing.T, release string) {
+// Each peer makes a hot restart into this release, and then each goes back.
+func TestUpgradeLosesNoFrame(t *testing.T) {
 	t.Parallel()
 	heavy(t)
 	for _, backend := range []string{"memory", "raft", "redis"} {
 		t.Run(backend, func(t *testing.T) {
 			// As with the defaults, a client must outwait a split vote. These peers vote again only after 5 to 10 s.
-			f := startOldFleetWith(t, release, backend, "place-timeout: 15s\n")
+			f := startOldFleetWith(t, backend, "place-timeout: 15s\n")
 			register(t, f.fleet, "o1", "o2")
 			var encoders []*encoder
 			var viewers []*viewer
@@ -139,28 +128,31 @@ func upgradeLosesNoFrame(t *testing.T, release string) {
 			awaitOK(t, master)
 			playlist := lastOf(t, master) // carries a hint that the old release signed
 
-			for _, p := range f.installed {
-				clients := p.call(t, p.Node+"-new")
-				p.upgrade(t)
-				clients.awaitMore(t)
-				clients.requireServed(t)
-				f.requireNewStreams(t, "after-"+p.Node)
-				f.requirePlacements(t, placements)
-				requireNoLoss(t, viewers, 10)
+			for i, binary := range []string{peertest.Binary(), f.binary} {
+				for _, p := range f.installed {
+					stage := fmt.Sprint(p.Node, "-stage", i)
+					clients := p.call(t, stage)
+					p.restartInto(t, binary)
+					clients.awaitMore(t)
+					clients.requireServed(t)
+					f.requireNewStreams(t, "after-"+stage)
+					f.requirePlacements(t, placements)
+					requireNoLoss(t, viewers, 10)
+				}
+				if len(get(t, lastOf(t, playlist))) == 0 {
+					t.Error("the segment of an HLS player from before the upgrade is empty")
+				}
 			}
 			requireUncut(t, encoders)
-			if len(get(t, lastOf(t, playlist))) == 0 {
-				t.Error("the segment of an HLS player from before the upgrade is empty")
-			}
 		})
 	}
 }
 
-func upgradeKeepsUDPFlows(t *testing.T, release string) {
+func TestUpgradeKeepsUDPFlows(t *testing.T) {
 	t.Parallel()
 	heavy(t)
 	p := install(t, peertest.Options{
-		Binary: peertest.BuildCommit(t, release),
+		Binary: peertest.BuildCommit(t, peertest.LastRelease),
 		Config: srtOrigins(srttest.StartOrigin(t, srttest.OriginConfig{})),
 	})
 	rtctest.Start(t, rtctest.Config{Register: p.Register()})
@@ -171,15 +163,15 @@ func upgradeKeepsUDPFlows(t *testing.T, release string) {
 	flows.requireNoLoss(t)
 }
 
-func eitherReleaseLeads(t *testing.T, release string) {
+func TestUpgradeLetsEitherReleaseLead(t *testing.T) {
 	t.Parallel()
 	heavy(t)
-	f := startOldFleet(t, release, "raft")
+	f := startOldFleet(t, "raft")
 	f.installed[0].upgrade(t)
 	f.awaitMembers(t, 3)
 	requireWebRTCAtThreePeers(t, f.fleet)
 	register(t, f.fleet, "o1", "o2")
-	f.requireHealthBesideOlderPeers(t, release)
+	f.requireHealthAcrossReleases(t)
 	for i, leader := range f.peers[:2] {
 		if f.leader(t, i) != i {
 			must(t, leader, "raft", "transfer-leader", "-to", leader.Node)
@@ -198,10 +190,10 @@ func eitherReleaseLeads(t *testing.T, release string) {
 }
 
 // All peers are killed, so the state can only come from the files of the other release.
-func dataOpensAndRollsBack(t *testing.T, release string) {
+func TestUpgradeByAStopHasAWayBack(t *testing.T) {
 	t.Parallel()
 	heavy(t)
-	f := startOldFleet(t, release, "raft")
+	f := startOldFleet(t, "raft")
 	register(t, f.fleet, "o1", "o2")
 	for i, binary := range []string{peertest.Binary(), f.binary} {
 		weight := 7 + i
@@ -221,23 +213,4 @@ func dataOpensAndRollsBack(t *testing.T, release string) {
 			}
 		}
 	}
-}
-
-func TestStreamOutlivesItsOriginBesideTheFirstRelease(t *testing.T) {
-	t.Parallel()
-	heavy(t)
-	f := startOldFleet(t, peertest.FirstRelease, "raft")
-	p := f.installed[(f.leader(t, 0)+1)%3]
-	p.upgrade(t)
-	f.awaitMembers(t, 3)
-	s := newShow(p.Peer, p.Peer)
-	s.addOrigins(t, startImitation, 2, "")
-	s.addCameras(t, 2)
-	s.addScreens(t, 2)
-	id := s.originOfFirst(t)
-	must(t, p.Peer, "origin", "drain", id)
-	s.requireNoLoss(t, "in a drain")
-	s.origins[id].kill()
-	s.playOn(t, "after the kill")
-	f.requireNewStreams(t, "late") // the old peers could read every entry
 }

@@ -22,19 +22,17 @@ const threeChannels = `channels:
   - {name: live/show002, inputs: [live/cam, live/backup]}
 `
 
-func TestUpgradeFromAReleaseWithKeysAndChannels(t *testing.T) {
+func TestUpgradeKeepsKeysAndChannels(t *testing.T) {
 	t.Parallel()
 	heavy(t)
 
-	for _, release := range []string{"c0983238", "9223dada", "f294de40", "6ce90a8d", "7b0e9835"} {
-		for _, backend := range []string{"raft", "redis"} {
-			t.Run(release+" "+backend, func(t *testing.T) { upgradeKeepsKeysAndChannels(t, release, backend) })
-		}
+	for _, backend := range []string{"raft", "redis"} {
+		t.Run(backend, func(t *testing.T) { upgradeKeepsKeysAndChannels(t, backend) })
 	}
 }
 
-func upgradeKeepsKeysAndChannels(t *testing.T, release, backend string) {
-	f := startOldFleet(t, release, backend)
+func upgradeKeepsKeysAndChannels(t *testing.T, backend string) {
+	f := startOldFleet(t, backend)
 	register(t, f.fleet, "o1", "o2")
 
 	cam := f.publishWithKey(t, "cam", 0)
@@ -65,7 +63,7 @@ func TestUpgradeKeepsAnAddedCamera(t *testing.T) {
 	heavy(t)
 
 	cam := cameratest.Start(t, cameratest.Config{Clip: clips.Make(t, clips.Plain(), 2*time.Second)})
-	f := startOldFleetWith(t, "f294de40", "raft", "channel-allow: 127.0.0.1\n")
+	f := startOldFleetWith(t, "raft", "channel-allow: 127.0.0.1\n")
 	register(t, f.fleet, "o1", "o2")
 	must(t, f.peers[0], "channel", "add", "live/cam0", cam.Address)
 	wall := watchCameras(t, f.peers[1], 1)

@@ -13,19 +13,17 @@ import (
 	"srsx/test/kit/waittest"
 )
 
-func TestUpgradeFromAReleaseWithEdgeTokens(t *testing.T) {
+func TestUpgradeKeepsEdgeTokens(t *testing.T) {
 	t.Parallel()
 	heavy(t)
 
-	for _, release := range []string{"9223dada", "f294de40", "6ce90a8d", "7b0e9835"} {
-		for _, backend := range []string{"raft", "redis"} {
-			t.Run(release+" "+backend, func(t *testing.T) { upgradeKeepsEdgeTokens(t, release, backend) })
-		}
+	for _, backend := range []string{"raft", "redis"} {
+		t.Run(backend, func(t *testing.T) { upgradeKeepsEdgeTokens(t, backend) })
 	}
 }
 
-func upgradeKeepsEdgeTokens(t *testing.T, release, backend string) {
-	f := startOldFleetWith(t, release, backend, edgeTokens)
+func upgradeKeepsEdgeTokens(t *testing.T, backend string) {
+	f := startOldFleetWith(t, backend, edgeTokens)
 	register(t, f.fleet, "o1", "o2")
 	cam := f.publishWithKey(t, "cam", 0)
 	key := createKey(t, f.peers[0], client.KeyRequest{Stream: "live/cam", Play: true})

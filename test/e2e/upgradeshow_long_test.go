@@ -17,17 +17,9 @@ import (
 
 func TestUpgradeKeepsTheGuestsOfAPrivateShow(t *testing.T) {
 	t.Parallel()
-
-	for _, release := range []string{"6ce90a8d", "7b0e9835"} {
-		t.Run(release, func(t *testing.T) { upgradeKeepsGuests(t, release) })
-	}
-}
-
-func upgradeKeepsGuests(t *testing.T, release string) {
-	t.Parallel()
 	heavy(t)
 
-	f := startOldFleet(t, release, "raft")
+	f := startOldFleet(t, "raft")
 	register(t, f.fleet, "o1", "o2")
 	key := createKey(t, f.peers[0], client.KeyRequest{Stream: "live/cam", Play: true})
 	cam := f.publishWithKey(t, "cam", 0)
@@ -63,7 +55,7 @@ func TestUpgradeKeepsTheNumbersOfAMovedPlaylist(t *testing.T) {
 	t.Parallel()
 	heavy(t)
 
-	f := startOldFleet(t, "6ce90a8d", "raft")
+	f := startOldFleet(t, "raft")
 	register(t, f.fleet, "o0", "o1", "o2", "o3", "o4")
 	awaitPublishing(t, []*encoder{startEncoder(t, live(f.peers[0].RTMP), "cam")})
 

@@ -227,13 +227,9 @@ func TestKickAtTheOriginEndsATerminatedEncoder(t *testing.T) {
 
 func TestTerminatedEncoderIsEndedAtAnyPeer(t *testing.T) {
 	t.Parallel()
-	endTerminatedEncoders(t, peertest.Binary())
-}
 
-// endTerminatedEncoders ends them in each way, from a peer that runs the given program.
-func endTerminatedEncoders(t *testing.T, otherBinary string) {
 	home := peertest.Start(t, peertest.Options{Flags: []string{whipTerminate, "-bootstrap-expect", "1"}, Env: []string{"PROXY_GRACE_QUIT_TIMEOUT=100ms"}})
-	other := peertest.Start(t, peertest.Options{Node: "peer2", Binary: otherBinary, Flags: []string{"-non-voter", "-retry-join", home.Gossip}})
+	other := peertest.Start(t, peertest.Options{Node: "peer2", Flags: []string{"-non-voter", "-retry-join", home.Gossip}})
 	origin := rtctest.Start(t, rtctest.Config{Register: home.Register()})
 	other.AwaitOrigins(t, 1)
 

@@ -9,13 +9,8 @@ import (
 	"testing"
 )
 
-// FirstRelease is the oldest commit that a peer can be upgraded from.
-const FirstRelease = "43150e2"
-
-// Releases returns the commits whose formats or protocols differ, oldest first.
-func Releases() []string {
-	return []string{FirstRelease, "8bcdebe", "7d07a8b", "c0983238", "9223dada", "f294de40", "6ce90a8d", "7b0e9835"}
-}
+// LastRelease is the commit of 0.7.0. A rolling upgrade works from this release only.
+const LastRelease = "7b0e9835"
 
 // building keeps parallel tests from building the same commit twice.
 var building sync.Mutex //nolint:gochecknoglobals // shared by all tests of a process
