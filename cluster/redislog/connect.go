@@ -131,7 +131,8 @@ func (l *Log) checkAccess(ctx context.Context) error {
 	refused := errors.As(err, &reply) && !isTemporary(reply)
 	switch {
 	case err == nil:
-		if err = l.checkFleet(ctx); errors.Is(err, release.ErrTooOld) {
+		err = l.checkFleet(ctx)
+		if errors.Is(err, release.ErrTooOld) {
 			return fmt.Errorf("redis at %s: %w", l.config.Server, err)
 		}
 		return nil // after another error, the first exchange checks again

@@ -115,9 +115,11 @@ var heartbeatScript string
 
 // heartbeat runs heartbeat.lua and stores the peer list.
 func (n *Node) heartbeat(ctx context.Context, deadLeader string) (leader string, length int64, err error) {
-	if err = n.checkFleet(ctx); err != nil {
+	err = n.checkFleet(ctx)
+	if err != nil {
 		return "", 0, err
 	}
+
 	self := n.config.Self()
 	self.ID = n.config.ID
 	self.Commands = fsm.BatchVersion

@@ -139,7 +139,7 @@ func (o *origin) require(t *testing.T, peer *peertest.Peer, controls []*attempt)
 		start := time.Now()
 		err := o.succeed(t.Context(), a, peer.Ports, controlTimeout)
 		if err != nil {
-			t.Errorf("works only without the peer: %s: %v", a, err)
+			t.Errorf("works only without the peer: %s: %v\n%s", a, err, logOf(peer, a.stream()))
 			return
 		}
 		mu.Lock()
@@ -147,6 +147,14 @@ func (o *origin) require(t *testing.T, peer *peertest.Peer, controls []*attempt)
 		slowest = max(slowest, time.Since(start))
 	})
 	return slowest
+}
+
+// logOf returns what a peer has logged about a stream. The end of its whole log would not show that.
+func logOf(peer *peertest.Peer, s stream) string {
+	lines := strings.Split(peer.Output(), "\n")
+	lines = slices.DeleteFunc(lines, func(line string) bool { return !strings.Contains(line, s.name+`"`) })
+
+	return strings.Join(lines[max(len(lines)-5, 0):], "\n")
 }
 
 var signedLink = regexp.MustCompile(`srsx=[^&]*`)

@@ -42,7 +42,6 @@ var roles = []role{
 
 // All clients share two addresses, and a refusal by a limit would hide a fault.
 const commonConfig = `
-log-level: error
 rtc-candidate: 127.0.0.1
 vhosts: [` + vhost + `]
 limits: {connection_rate_per_address: -1, sessions_per_client: -1, session_rate: -1, session_rate_per_client: -1,

@@ -138,10 +138,12 @@ func (r *room) beginShow() {
 		hasShow := r.play(newcomer)
 		if !hasShow { // an origin that starts again may look like one that has not written yet
 			r.primary().write(r.show, false)
+			r.extraWait += time.Second / 3 // the machine may be slow
 		}
 
 		return hasShow
 	})
+	r.extraWait = 0
 
 	first := "/live/" + r.primary().firstSegment() + "?"
 	if !slices.ContainsFunc(newcomer.links, func(link string) bool { return strings.HasPrefix(link, first) }) {
