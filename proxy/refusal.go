@@ -50,7 +50,7 @@ func IsShutdownPage(status int, body []byte) bool {
 }
 
 // ErrEdgeTooOld refuses a guarded stream to an edge that cannot keep the next show from the viewers of the last.
-var ErrEdgeTooOld = Refusal{Status: http.StatusForbidden, Reason: "an edge before 0.7.0 gets no guarded stream: upgrade the edge"}
+var ErrEdgeTooOld = Refusal{Status: http.StatusForbidden, Reason: "an edge before 0.7.0 cannot guard this stream: upgrade the edge"}
 
 // ErrOriginSilent is for an origin that has taken a connection and ignores the request.
 var ErrOriginSilent = Refusal{Status: http.StatusBadGateway, Retryable: true, Reason: "origin does not answer"}

@@ -84,15 +84,16 @@ func (c *condition) whyNoLeader() *conditionError {
 	if m, ok := c.gossip.Namesake(); ok && !c.joined.Load() {
 		return c.founder.nameTaken(m)
 	}
-	if reason, _ := c.founder.waiting(); reason != "" {
+	reason, _ := c.founder.waiting()
+	for _, m := range c.gossip.TooOld() {
+		if reason != "" || c.isVoter(m.ID) {
+			return &conditionError{fmt.Errorf("%w: %w", node.ErrNoLeader, m.CheckRelease()), release.Remedy}
+		}
+	}
+	if reason != "" {
 		return &conditionError{
 			errors.New("not in a cluster yet: " + reason),
 			"check -join or -retry-join, and -bootstrap-expect; run srsx doctor on the other peers",
-		}
-	}
-	for _, m := range c.gossip.TooOld() {
-		if c.isVoter(m.ID) {
-			return &conditionError{fmt.Errorf("%w: %w", node.ErrNoLeader, m.CheckRelease()), release.Remedy}
 		}
 	}
 	voters := c.census()

@@ -26,6 +26,16 @@ func (r *roster) admitsPeer(ctx context.Context, host netip.Addr, member string)
 // checkRelease keeps a member of an old release off the cluster port, whose handshake does not show the release.
 func (r *roster) checkRelease(id string) error { return r.gossip.CheckRelease(id) }
 
+// TooOld returns why gossip has refused peers for their release, by name. It is never nil.
+func (r *roster) TooOld() map[string]error {
+	old := make(map[string]error)
+	for _, m := range r.gossip.TooOld() {
+		old[m.Name] = m.CheckRelease()
+	}
+
+	return old
+}
+
 // namedHosts returns the seeds of -join, and the servers that gossip has no record of.
 func (r *roster) namedHosts() []string {
 	hosts := slices.Clone(r.config.Join)

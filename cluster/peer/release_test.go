@@ -23,10 +23,10 @@ func TestOldPeerIsKeptOutUntilItsUpgrade(t *testing.T) {
 	}
 
 	old := start(t, "b", runs("v0.6.0"))
-	waittest.Eventually(t, "a says why", a.logged("peer b (v0.6.0)", "upgrade it to 0.7.0 first"))
+	waittest.Eventually(t, "a says why", a.logged("peer b (v0.6.0)", "upgrade them to 0.7.0 first"))
 
 	_, err := old.port.Dial(t.Context(), port.KindRaft, port.Target{Addr: a.port.Addr().String()})
-	if err == nil || !strings.Contains(err.Error(), "upgrade it to 0.7.0 first") {
+	if err == nil || !strings.Contains(err.Error(), "upgrade them to 0.7.0 first") {
 		t.Errorf("the old peer dials: %v; want a refusal with the remedy", err)
 	}
 	if a.isServer(old.id) || a.isAlive(old.id) {
@@ -51,7 +51,7 @@ func TestNewPeerStaysOutOfAnOldCluster(t *testing.T) {
 		seededBy(old)(c)
 		c.Expect = 1
 	})
-	waittest.Eventually(t, "b says why", b.logged("not in a cluster yet", "peer old (v0.6.0)", "stop all peers"))
+	waittest.Eventually(t, "b says why", b.logged("not in a cluster yet", "peer old (v0.6.0)", "stop all such peers"))
 
 	if b.founder.mayHaveLog() || len(b.founder.foundingView().Peers) == 0 {
 		t.Errorf("b has the servers %v; want it to neither join nor found", b.Servers())

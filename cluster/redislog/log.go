@@ -34,6 +34,8 @@ type LogConfig struct {
 	// RecoveryWait is how long a peer without state lets others restore an empty log. The default
 	// exceeds their reconnect backoff.
 	RecoveryWait time.Duration
+	// HasTakenOver lets the process run among peers that are too old. After a hot restart, its end would cut all clients.
+	HasTakenOver bool
 	// PollInterval covers lost pub/sub notifications; default 1 s.
 	PollInterval time.Duration
 }
@@ -86,6 +88,7 @@ func OpenLog(ctx context.Context, config LogConfig) (*Log, error) {
 		proposals: make(chan *proposal), grown: make(chan struct{}, 1),
 		state: fsm.NewState(), moved: make(chan struct{}), clock: logClock{started: time.Now()},
 	}
+	l.isFleetNew.Store(config.HasTakenOver)
 	l.reconnect()
 	l.grown <- struct{}{} // read the log at once
 	l.contact.lost(errors.New("not asked yet"))

@@ -18,6 +18,18 @@ func (p Peer) CheckRelease() error {
 	return release.Check(release.Announcement{Name: p.Name, Version: p.Version, LacksFields: p.Commands < commandsOf070})
 }
 
+// TooOld returns the errors of [Peer.CheckRelease] for the peers that run, by name. It is never nil.
+func (n *Node) TooOld() map[string]error {
+	old := make(map[string]error)
+	for _, p := range n.Peers() {
+		if err := p.CheckRelease(); err != nil {
+			old[p.Name] = err
+		}
+	}
+
+	return old
+}
+
 // checkFleet keeps this process from writing to a fleet whose running peers are all too old. Once it has passed,
 // it always does: an old peer that comes later must not stop the others.
 //

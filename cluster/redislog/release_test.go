@@ -42,6 +42,21 @@ func TestNewPeerStaysOutOfAnOldFleetUntilItStops(t *testing.T) {
 	join(t, server, "a").awaitReady(t)
 }
 
+func TestHotRestartAmongOldPeersGoesOn(t *testing.T) {
+	t.Parallel()
+	server := redislog.At(redistest.Start(t).Addr, "", 0)
+	joinAsOld(t, server)
+
+	c := config(server, "a", nil)
+	c.HasTakenOver = true
+	a := joinWith(t, c)
+	a.awaitReady(t)
+
+	if a.TooOld()["old"] == nil {
+		t.Errorf("TooOld = %v; want the old peer", a.TooOld())
+	}
+}
+
 func TestOldPeerIsNamedAndStopsNobody(t *testing.T) {
 	t.Parallel()
 	server := redislog.At(redistest.Start(t).Addr, "", 0)

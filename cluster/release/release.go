@@ -8,8 +8,8 @@ import (
 	"regexp"
 )
 
-// Remedy is the operator's next step after [ErrTooOld]. The error has it too, because it may be all that a log shows.
-const Remedy = "upgrade it to 0.7.0 first, or stop all peers and start the new release on their data"
+// Remedy is the operator's next step after [ErrTooOld].
+const Remedy = `see "From an older release" in docs/reference/upgrading.md`
 
 // ErrTooOld matches the errors of [Check].
 var ErrTooOld = errors.New("a release before 0.7.0")
@@ -38,5 +38,6 @@ func Check(a Announcement) error {
 		peer += " (" + a.Version + ")"
 	}
 
-	return fmt.Errorf("peer %s runs %w, which cannot run beside this one: %s", peer, ErrTooOld, Remedy)
+	// It says what to do, because it may be all that a log shows.
+	return fmt.Errorf("peer %s runs %w: stop all such peers and start the new release on their data, or upgrade them to 0.7.0 first", peer, ErrTooOld)
 }

@@ -8,9 +8,14 @@ import (
 
 func TestOnlyOldReleasesAreRefused(t *testing.T) {
 	for _, old := range []Announcement{
-		{Version: "v0.6.0+6ce90a8d"}, {Version: "v0.6.0"}, {Version: "0.5.0+1a2b3c4d.dirty"}, {Version: "v0.1.0-dev"},
-		{Version: "9223dada-dirty"}, {Version: "v0.0.0-20261227101010-c09832381a2b"},
-		{Version: "packaged", LacksFields: true}, {LacksFields: true},
+		{Version: "v0.6.0+6ce90a8d"},
+		{Version: "v0.6.0"},
+		{Version: "0.5.0+1a2b3c4d.dirty"},
+		{Version: "v0.1.0-dev"},
+		{Version: "9223dada-dirty"},
+		{Version: "v0.0.0-20261227101010-c09832381a2b"},
+		{Version: "packaged", LacksFields: true},
+		{LacksFields: true},
 	} {
 		old.Name = "edge-7"
 
@@ -19,7 +24,7 @@ func TestOnlyOldReleasesAreRefused(t *testing.T) {
 			t.Fatalf("Check(%+v) = %v; want ErrTooOld", old, err)
 		}
 
-		for _, part := range []string{old.Name, old.Version, "upgrade it to 0.7.0 first", "stop all peers"} {
+		for _, part := range []string{old.Name, old.Version, "upgrade them to 0.7.0 first", "stop all such peers"} {
 			if !strings.Contains(err.Error(), part) {
 				t.Errorf("%q lacks %q", err, part)
 			}

@@ -35,7 +35,6 @@ type Member struct {
 	Name  string
 	State State
 	Addr  netip.Addr // zero: unknown
-
 }
 
 // Self returns this peer.

@@ -103,9 +103,9 @@ func TestPeerEventsAreSentLiveAndAsRecent(t *testing.T) {
 }
 
 // readEvents reads recent and live events until last returns true, and reports whether it did.
-func readEvents(t *testing.T, client *http.Client, server *httptest.Server, last func(line string) bool) bool {
+func readEvents(t *testing.T, browser *http.Client, server *httptest.Server, last func(line string) bool) bool {
 	t.Helper()
-	response, err := client.Get(server.URL + "/api/v1/events?recent")
+	response, err := browser.Get(server.URL + "/api/v1/events?recent")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -125,9 +125,9 @@ func TestEventStreamsEndOnHotRestart(t *testing.T) {
 	a.runInBackground(t)
 	server := httptest.NewServer(a)
 	defer server.Close()
-	client := &http.Client{Timeout: 30 * time.Second}
+	browser := &http.Client{Timeout: 30 * time.Second}
 	for _, when := range []string{"a current subscriber", "a later subscriber"} {
-		if readEvents(t, client, server, func(line string) bool {
+		if readEvents(t, browser, server, func(line string) bool {
 			if line == ": live" {
 				a.CloseEventStreams()
 			}
@@ -146,10 +146,10 @@ func TestEachEventComesOnce(t *testing.T) {
 	a.runInBackground(t)
 	server := httptest.NewServer(a)
 	defer server.Close()
-	client := &http.Client{Timeout: 30 * time.Second} // fails the test if an event is missing
+	browser := &http.Client{Timeout: 30 * time.Second} // fails the test if an event is missing
 	follow := func(until string) (origins []int) {
 		t.Helper()
-		found := readEvents(t, client, server, func(line string) bool {
+		found := readEvents(t, browser, server, func(line string) bool {
 			var event struct{ Kind, Origin string }
 			text, _ := strings.CutPrefix(line, "data: ")
 			if json.Unmarshal([]byte(text), &event) == nil && event.Kind == string(lb.OriginUp) {

@@ -14,8 +14,8 @@ func (a *agent) openBackend(ctx context.Context) (err error) {
 		Settings: a.config, Dir: a.dir, Node: a.node, Version: a.process.Version, Address: a.address, Addresses: a.listeners,
 		Store: a.store, Peers: a.peers, Metrics: a.registry, Log: a.log,
 		Probe: a.probe, Vitals: a.vitals, Answer: a.answerPeer, StartsReady: a.startsReady(),
-		HasRules: func() bool { return a.configs.Held() == nil },
-		Epoch:    a.inherited.Epoch, Snapshot: a.inherited.Snapshot,
+		HasRules:     func() bool { return a.configs.Held() == nil },
+		HasTakenOver: a.predecessor != nil, Epoch: a.inherited.Epoch, Snapshot: a.inherited.Snapshot,
 	})
 	if err != nil {
 		return err

@@ -56,6 +56,7 @@ type Fleet interface {
 	Barrier(ctx context.Context) error
 	Freshness() client.Freshness
 	Findings() []doctor.Finding
+	TooOld() map[string]error // the peers that the check of releases refuses, by name
 	WriteSnapshot(w io.Writer) error
 	RestoreSnapshot(ctx context.Context, r io.Reader) error
 

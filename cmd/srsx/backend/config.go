@@ -40,8 +40,9 @@ type Config struct {
 	StartsReady bool
 
 	// From the predecessor in a hot restart, and zero otherwise.
-	Epoch    uint64
-	Snapshot []byte // the state of -lb memory
+	HasTakenOver bool
+	Epoch        uint64
+	Snapshot     []byte // the state of -lb memory
 }
 
 // Addresses is what a member of a cluster tells the others about its listeners.

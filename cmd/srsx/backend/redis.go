@@ -44,7 +44,7 @@ func (b *Backend) openRedis(ctx context.Context) error {
 	logging.Disable() // the Redis client would log every dial; redislog logs the outages
 	balancer := b.newReplicated(b.newEpoch())
 	node, err := redislog.Open(ctx, redislog.Config{
-		Server: c.RedisServer, Fleet: c.ClusterName, ID: b.config.Dir.NodeID(), Log: b.config.Log,
+		Server: c.RedisServer, Fleet: c.ClusterName, ID: b.config.Dir.NodeID(), Log: b.config.Log, HasTakenOver: b.config.HasTakenOver,
 		Handler: redisHandler{balancer, b.config.Peers}, Self: b.redisPeer, Media: b.config.Answer, RosterFile: b.config.Dir.Path("redis-members"),
 	})
 	if err != nil {
@@ -146,19 +146,10 @@ func (g *Redis) members() []client.Member {
 	return members
 }
 
-// Findings names the members that are too old, or have no contact with Redis. Only a peer that has contact can tell.
+// Findings names the members that have no contact with Redis. Only a peer that has it can tell.
 func (g *Redis) Findings() (findings []doctor.Finding) {
 	if g.Decisive() != nil {
 		return nil
-	}
-
-	for _, p := range g.Peers() {
-		if err := p.CheckRelease(); err != nil {
-			findings = append(findings, doctor.Finding{
-				Check: "members", Level: doctor.Bad, What: err.Error(),
-				Do: "stop " + p.Name + " now: it may admit clients that the others refuse",
-			})
-		}
 	}
 
 	for _, name := range g.Absent() {

@@ -223,6 +223,7 @@ func TestGuardedStreamIsPrivateToCachesInFront(t *testing.T) {
 }
 
 func TestEdgeThatIgnoresShowsGetsOnlyOpenStreams(t *testing.T) {
+	t.Parallel()
 	start := func(t *testing.T) []*store {
 		t.Helper()
 		s := startStore(t)

@@ -2,6 +2,7 @@ package agenttest
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"os"
 	"path/filepath"
@@ -25,7 +26,7 @@ var parsing sync.Mutex //nolint:gochecknoglobals // guards a global
 
 // Main runs a command line as the binary does, and returns the exit code.
 func Main(ctx context.Context, p command.Process) int {
-	p.Version = "dev"
+	p.Version = cmp.Or(p.Version, "dev")
 	return RunCommands(ctx, p, append(operator.Commands(p), agent.Command(p))) //nolint:contextcheck // cli.Context carries ctx
 }
 

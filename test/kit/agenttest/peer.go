@@ -31,6 +31,8 @@ type Options struct {
 	// Defaults keeps the peer from trusting loopback, from where most tests name their clients as a proxy does.
 	Defaults bool
 
+	Version string // default: dev
+
 	Flags  []string
 	Env    map[string]string
 	Config string // YAML
@@ -88,7 +90,10 @@ func launch(t *testing.T, o Options) *Peer {
 	ctx, cancel := context.WithCancel(context.Background())
 	go func() {
 		defer close(p.Done)
-		p.code = Main(ctx, command.Process{Args: args, Env: Env(env), Environ: environOf(env), Stdout: p.Stdout, Stderr: p.Log, Signals: p.Signals, CheckTimeout: o.CheckTimeout})
+		p.code = Main(ctx, command.Process{
+			Args: args, Env: Env(env), Environ: environOf(env), Stdout: p.Stdout, Stderr: p.Log, Signals: p.Signals,
+			CheckTimeout: o.CheckTimeout, Version: o.Version,
+		})
 	}()
 	expectedPanics := panics.Count() + o.Panics
 	t.Cleanup(func() {

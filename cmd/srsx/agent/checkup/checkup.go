@@ -62,7 +62,10 @@ func (c *Checker) Diagnose(ctx context.Context) []doctor.Finding {
 	findings = append(findings, hostOnlyOrigins(members, c.Backend.Balancer.Origins())...)
 	findings = append(findings, c.redisHostFindings()...)
 
-	peers := c.doctorPeers(members)
+	tooOld := c.tooOld(ctx)
+	findings = append(findings, releaseFindings(tooOld)...)
+
+	peers := c.doctorPeers(members, tooOld)
 	for _, p := range peers {
 		if p.Self && p.Cluster != "" {
 			host, _, _ := net.SplitHostPort(c.Settings.Cluster) // the advertised host may not be local
@@ -74,7 +77,7 @@ func (c *Checker) Diagnose(ctx context.Context) []doctor.Finding {
 	return append(findings, doctor.Peers(ctx, peers)...)
 }
 
-func (c *Checker) doctorPeers(members []client.Member) []doctor.Peer {
+func (c *Checker) doctorPeers(members []client.Member, tooOld map[string]error) []doctor.Peer {
 	var peers []doctor.Peer
 	for _, m := range members {
 		peer := doctor.Peer{
@@ -92,6 +95,10 @@ func (c *Checker) doctorPeers(members []client.Member) []doctor.Peer {
 			peer.Cluster = m.Addr
 			peer.Gossip = m.Gossip
 			peer.Voter = m.Role == "leader" || m.Role == "voter"
+		}
+
+		if tooOld[m.Name] != nil { // gossip refuses it, which would look like a closed port
+			peer.Cluster = ""
 		}
 
 		peers = append(peers, peer)
