@@ -93,6 +93,17 @@ draw() {
 	drawn=${*:RANDOM % $# + 1:1}
 }
 
+# quoted WORD... prints a command so that a shell reads the same words again.
+quoted() {
+	local word words=()
+	for word; do
+		[[ $word =~ ^[[:alnum:]./,=_-]+$ ]] || word=${word@Q}
+		words+=("$word")
+	done
+
+	echo "${words[*]}"
+}
+
 # try COMMAND... runs a command in the time that is left, and notes it if it fails. A command that runs out of
 # time is a find only if one of its tests has failed before.
 try() {
@@ -100,7 +111,7 @@ try() {
 	((left > 0)) || return 0
 
 	local log=$logs/$((++tried))-$part.log command
-	printf -v command '%q ' "$@"
+	command=$(quoted "$@")
 	echo "$part: $command"
 
 	# timeout ends all processes of the command. The tests then leave their temporary files in $scratch.
