@@ -10,9 +10,9 @@ if [[ ${GOFLAGS:-} != *-dwarf=false* ]]; then
 fi
 
 # Each test of test/real belongs to one run. make test-all has those that no list here names.
-SHOWS_OF_THE_GATE='HardChanges|RTSPEvents|EventsInABrowser'
+SHOWS_OF_THE_GATE='HardChanges$|ChangesOfKind|ChangesOfLowLatency|ChangesOfWHIP$|RTSPEvents|EventsInABrowser'
 SEEDED_SHOWS='Seeds|DrawnLines'
-RARE_SHOWS='HardLines|ChannelEvents$|KnownFailures|NamesTheCause|VerdictOfWebRTC|StrictPlayers|ReplacedInTurn|WholeHosts'
+RARE_SHOWS='HardLines|ChannelEvents$|KnownFailures|NamesTheCause|VerdictOfWebRTC|StrictPlayers|ReplacedInTurn|WholeHosts|FromChromium'
 ENDLESS_SHOWS='Marathon|HealthyStreams'
 
 # run_tests_with TAG FOLDER... -- FLAG... runs the tests of the files that only this build tag adds. A folder is a
