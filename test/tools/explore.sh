@@ -135,7 +135,7 @@ report() {
 	rm -rf "$scratch"
 
 	echo
-	echo "$tried runs from the seed $first on: $passed passed, and ${#finds[@]} failed."
+	echo "From the seed $first on, $passed of $tried runs passed, and ${#finds[@]} failed."
 	((${#finds[@]})) || return 0
 
 	printf '  %s\n' "${finds[@]}"
