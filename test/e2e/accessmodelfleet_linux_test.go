@@ -241,9 +241,9 @@ func (f *modelFleet) flush() {
 		return
 	}
 
-	client := redis.NewClient(&redis.Options{Addr: f.redis.Addr})
-	defer func() { _ = client.Close() }()
-	if err := client.FlushAll(f.t.Context()).Err(); err != nil {
+	store := redis.NewClient(&redis.Options{Addr: f.redis.Addr})
+	defer func() { _ = store.Close() }()
+	if err := store.FlushAll(f.t.Context()).Err(); err != nil {
 		f.t.Fatal(err)
 	}
 }

@@ -192,15 +192,15 @@ func TestClientsOfAnEdgeKeepTheirAddressesAndVHosts(t *testing.T) {
 	t.Cleanup(encoder.Close)
 	go func() { _ = encoder.Send(t.Context(), mediatest.NewPattern("cam")) }()
 
-	play := func(file, client string) error {
-		return admitted(t, "http://"+edge.HTTP+"/live/"+file, http.Header{"X-Forwarded-For": {client}})
+	play := func(file, from string) error {
+		return admitted(t, "http://"+edge.HTTP+"/live/"+file, http.Header{"X-Forwarded-For": {from}})
 	}
 	if err := play("cam.flv", "203.0.113.7"); err != nil {
 		t.Errorf("the allowed address: %v", err)
 	}
-	for file, client := range map[string]string{"cam.flv": "203.0.113.8", "cam.flv?vhost=paid.test": "203.0.113.7"} {
-		if err := play(file, client); err == nil || !strings.Contains(err.Error(), "403") {
-			t.Errorf("%s from %s: %v; want 403", file, client, err)
+	for file, from := range map[string]string{"cam.flv": "203.0.113.8", "cam.flv?vhost=paid.test": "203.0.113.7"} {
+		if err := play(file, from); err == nil || !strings.Contains(err.Error(), "403") {
+			t.Errorf("%s from %s: %v; want 403", file, from, err)
 		}
 	}
 

@@ -146,14 +146,11 @@ func (s *storage) unpack(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer files.Close()
-
-	if err := os.CopyFS(s.dir, files); err != nil {
-		t.Fatal(err)
-	}
+	t.Cleanup(func() { _ = files.Close() })
 
 	notes, err := fs.ReadFile(files, "notes.json")
-	if err := errors.Join(err, json.Unmarshal(notes, &s.notes)); err != nil {
+	err = errors.Join(err, json.Unmarshal(notes, &s.notes), os.CopyFS(s.dir, files))
+	if err != nil {
 		t.Fatal(err)
 	}
 }

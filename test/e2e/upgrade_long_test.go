@@ -8,10 +8,13 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
+	"syscall"
 	"testing"
 	"time"
 
 	"srsx/proxy/admin/client"
+	"srsx/test/kit/origintest"
 	"srsx/test/kit/peertest"
 	"srsx/test/kit/redistest"
 	"srsx/test/kit/rtctest"
@@ -213,4 +216,27 @@ func TestUpgradeByAStopHasAWayBack(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestUpgradeFromAnOlderReleaseLeavesItServing(t *testing.T) {
+	t.Parallel()
+	heavy(t)
+
+	old := filepath.Join(t.TempDir(), "srsx")
+	inCheckout(t, "go build -ldflags '-w -X main.version=v0.6.0' -o "+old+" ./cmd/srsx")
+
+	p := install(t, peertest.Options{Binary: old})
+	origintest.Start(t, origintest.Config{Server: "o1", Register: p.Register(), Interval: time.Second})
+	p.AwaitOrigins(t, 1)
+	encoders, viewers := p.startFlows(t, "s", 1)
+
+	p.replace(t, peertest.Binary())
+	p.Signal(t, syscall.SIGUSR2)
+	waittest.Eventually(t, "the hot restart is refused", func() bool {
+		log := p.log(t)
+		return strings.Contains(log, "no hot restart from v0.6.0") && strings.Contains(log, "not restarted, this process goes on")
+	})
+
+	requireNoLoss(t, viewers, 10)
+	requireUncut(t, encoders)
 }

@@ -209,9 +209,9 @@ access: {play: [{match: live/paid, keys: [0123456789abcdef]}]}`)
 		return code == 0
 	})
 
-	for client, edge := range map[string]*agenttest.Peer{"203.0.113.7": north, "192.0.2.7": campus} {
-		waittest.Eventually(t, client+" gets its region's edge first", func() bool {
-			urls := locatedFLV(t, proxy, "live/cam", "X-Forwarded-For", client)
+	for viewer, edge := range map[string]*agenttest.Peer{"203.0.113.7": north, "192.0.2.7": campus} {
+		waittest.Eventually(t, viewer+" gets its region's edge first", func() bool {
+			urls := locatedFLV(t, proxy, "live/cam", "X-Forwarded-For", viewer)
 			return len(urls) == 2 && strings.Contains(urls[0], edge.HTTP)
 		})
 	}

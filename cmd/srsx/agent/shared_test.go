@@ -182,8 +182,8 @@ func TestEverySharedSectionTakesEffect(t *testing.T) {
 	waittest.Eventually(t, "the registered origin has its weight", func() bool { return p.Origins(t)[registered.Server()].Weight == 7 })
 
 	applyShared(t, p, "limits: {connections: 1}")
-	if client, err := p.Connect(t, ""); err == nil {
-		t.Errorf("a connection exceeds the limit: %v", client)
+	if conn, err := p.Connect(t, ""); err == nil {
+		t.Errorf("a connection exceeds the limit: %v", conn)
 	}
 	p.Watch(t) // keeps a connection to the system API
 	applyShared(t, p, "limits: {}")

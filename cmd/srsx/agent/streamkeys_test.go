@@ -32,19 +32,19 @@ func createKey(t *testing.T, p *agenttest.Peer, args ...string) client.CreatedKe
 // publishAt sends test frames of the name "studio" until the connection ends, which closes the result.
 func publishAt(t *testing.T, p *agenttest.Peer, tcURL, name string) (<-chan struct{}, error) {
 	t.Helper()
-	client, err := mediatest.Dial(t.Context(), mediatest.Target{Addr: p.RTMP, TCURL: tcURL})
+	encoder, err := mediatest.Dial(t.Context(), mediatest.Target{Addr: p.RTMP, TCURL: tcURL})
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(client.Close)
-	err = client.Publish(name)
+	t.Cleanup(encoder.Close)
+	err = encoder.Publish(name)
 	if err != nil {
 		return nil, err
 	}
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		_ = client.Send(t.Context(), mediatest.NewPattern("studio"))
+		_ = encoder.Send(t.Context(), mediatest.NewPattern("studio"))
 	}()
 	return ended, nil
 }

@@ -255,7 +255,7 @@ func (b builder) sessionCommand() *cli.Command {
 
 func listSessions(ctx context.Context, c call) error {
 	kind := column{header: "kind", value: func(r row) string { return r.text("kind") + map[any]string{true: " in", false: " out"}[r["publish"]] }}
-	client := column{header: "client", value: func(r row) string {
+	from := column{header: "client", value: func(r row) string {
 		host, _, _ := net.SplitHostPort(r.text("client"))
 		return host
 	}}
@@ -268,7 +268,7 @@ func listSessions(ctx context.Context, c call) error {
 	table := layout{
 		[]string{"id", "peer", "stream", "origin", "kind", "publish", "client", "bytes_in", "bytes_out", "started"},
 		[]column{
-			field("id"), streamName(), kind, client,
+			field("id"), streamName(), kind, from,
 			optional(c.originNames(ctx).column("origin")), optional(field("peer")), timeAgo("started", "started"),
 		},
 	}
