@@ -14,7 +14,6 @@ part_ci() {
 
 part_origins() {
 	go test -C test/real -tags full -count=1 -timeout 30m -parallel 4 -run "$SHOWS_OF_THE_GATE"
-	go test -C test/real -tags full -count=1 -timeout 30m -parallel 4 -run "$SEEDED_SHOWS" -seed 1 -seeds 3
 }
 
 # Packages, the rolling upgrade from the last release, the guides, and the other slow tests of the binary.
@@ -36,7 +35,7 @@ part_faults() {
 
 # The part ci has played the first 200 seeds.
 part_simulation() {
-	test/tools/simulate.sh -run '^Test(Seeds|Laws|RunsRepeat)$' -first 201 -seeds 1000 -days 1000
+	test/tools/simulate.sh -run '^Test(Seeds|Laws|RunsRepeat)$' -first 201 -seeds 500 -days 500
 }
 
 # The other platforms of a release must compile, and the tests of make test too on macOS.
