@@ -44,7 +44,7 @@ lint: $(GOLANGCI) ## golangci-lint and the style rules of test/arch for Go; ESLi
 	test/tools/check.sh lint
 	go test ./test/arch -run 'SideEffects|Nolint'
 
-test-all: deps ## the other checks for each change, as root on Debian; 25 minutes, or ONLY=PART
+test-all: deps ## the other checks for each change, as root on Debian; 25 to 40 minutes, or ONLY=PART
 	test/tools/check.sh $(ONLY)
 
 gate: ## all that decides a release, in 100 minutes at most; FROM=PART resumes it, and ONLY=PART runs one part
