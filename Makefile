@@ -13,7 +13,7 @@ GOLANGCI_V  := v2.16.0
 CYCLONEDX   := $(TOOLS)/cyclonedx-gomod
 CYCLONEDX_V := v1.10.0
 NFPM        := $(TOOLS)/nfpm
-NFPM_V      := v2.49.2
+NFPM_V      := v2.49.1
 
 export CGO_ENABLED ?= 0
 # With the same flags everywhere, the binary and the tests share what the compiler has built.
