@@ -43,12 +43,12 @@ const (
 	Problems     Name = "problems"      // refused registrations, and findings for the doctor
 	Health       Name = "health"        // what this peer has measured of some streams
 
-	// proxy/session/access.
+	// proxy/gate/access.
 	Visits    Name = "visits"     // these clients may reconnect with an expired address
 	FindVisit Name = "find-visit" // may this one?
 	HasToken  Name = "has-token"  // is the API token of a preview still valid?
 
-	// proxy/session/show.
+	// proxy/gate/show.
 	KnowsShows Name = "knows-shows" // hear of a show; any answer means that this peer's links name their show
 
 	// proxy/session/routing.

@@ -16,7 +16,7 @@ import (
 	"srsx/fsm"
 	"srsx/lb"
 	"srsx/lb/shared"
-	"srsx/proxy/session/streamkey"
+	"srsx/proxy/gate/streamkey"
 )
 
 // site is a log in memory that stands for one of any backend.

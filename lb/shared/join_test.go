@@ -9,7 +9,7 @@ import (
 	"srsx/cluster/itemfile"
 	"srsx/fsm"
 	"srsx/lb/shared"
-	"srsx/proxy/session/streamkey"
+	"srsx/proxy/gate/streamkey"
 )
 
 func TestEmptyDiskWaitsForTheWriteBackToAFlushedRedis(t *testing.T) {

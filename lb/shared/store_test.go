@@ -15,7 +15,7 @@ import (
 	"srsx/fsm"
 	"srsx/lb"
 	"srsx/lb/shared"
-	"srsx/proxy/session/streamkey"
+	"srsx/proxy/gate/streamkey"
 )
 
 const day = 24 * time.Hour

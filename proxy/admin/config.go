@@ -16,12 +16,12 @@ import (
 	"srsx/proxy/admin/client"
 	"srsx/proxy/admin/doctor"
 	"srsx/proxy/admin/peers"
+	"srsx/proxy/gate/identify"
 	"srsx/proxy/origin/advice"
 	"srsx/proxy/origin/detect"
 	"srsx/proxy/origin/health"
 	"srsx/proxy/origin/kind"
 	"srsx/proxy/origin/registration"
-	"srsx/proxy/session/identify"
 	"srsx/proxy/session/outcome"
 	"srsx/proxy/transport/uplink"
 )

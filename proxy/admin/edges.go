@@ -12,7 +12,7 @@ import (
 	"srsx/lb"
 	"srsx/lb/group"
 	"srsx/proxy/admin/jsonapi"
-	"srsx/proxy/session/access"
+	"srsx/proxy/gate/access"
 )
 
 const callAsUpstream = group.Call[group.Nothing, Upstream](group.AsUpstream)

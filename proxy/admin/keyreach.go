@@ -10,9 +10,9 @@ import (
 	"srsx/lb"
 	"srsx/proxy/admin/client"
 	"srsx/proxy/admin/jsonapi"
-	"srsx/proxy/session/access"
-	"srsx/proxy/session/identify"
-	"srsx/proxy/session/streamkey"
+	"srsx/proxy/gate/access"
+	"srsx/proxy/gate/identify"
+	"srsx/proxy/gate/streamkey"
 )
 
 // lockReach finds where the locks of a new key's stream and of other streams overlap. A lock holds for every address

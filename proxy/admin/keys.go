@@ -17,11 +17,11 @@ import (
 	"srsx/proxy/admin/client"
 	"srsx/proxy/admin/jsonapi"
 	"srsx/proxy/admin/peers"
+	"srsx/proxy/gate/access"
+	"srsx/proxy/gate/identify"
+	"srsx/proxy/gate/streamkey"
 	"srsx/proxy/inet/urltext"
-	"srsx/proxy/session/access"
-	"srsx/proxy/session/identify"
 	"srsx/proxy/session/sessions"
-	"srsx/proxy/session/streamkey"
 )
 
 // Site writes the addresses at which clients reach this peer.

@@ -11,8 +11,8 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy/admin/jsonapi"
-	"srsx/proxy/session/identify"
-	"srsx/proxy/session/streamkey"
+	"srsx/proxy/gate/identify"
+	"srsx/proxy/gate/streamkey"
 )
 
 // isKeyRoute reports whether the role Keys may make a request.

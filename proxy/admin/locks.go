@@ -7,7 +7,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy/admin/jsonapi"
-	"srsx/proxy/session/identify"
+	"srsx/proxy/gate/identify"
 )
 
 // OpenRequest is the body of POST /api/v1/locks/open.

@@ -5,7 +5,7 @@ import (
 	"net/http"
 
 	"srsx/proxy"
-	"srsx/proxy/session/access"
+	"srsx/proxy/gate/access"
 )
 
 // Secrets returns the secrets of the tokens with the role Write, and with the role Read.

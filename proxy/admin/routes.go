@@ -8,8 +8,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"srsx/proxy/admin/jsonapi"
+	"srsx/proxy/gate/streamkey"
 	"srsx/proxy/origin/registration"
-	"srsx/proxy/session/streamkey"
 )
 
 // operation is a route with its handler, and with its entry in the OpenAPI file. Its row in docs/reference/api.md gives

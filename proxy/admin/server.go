@@ -20,10 +20,10 @@ import (
 	"srsx/proxy/admin/jsonapi"
 	"srsx/proxy/admin/peers"
 	"srsx/proxy/admin/srsapi"
+	"srsx/proxy/gate/streamkey"
 	"srsx/proxy/origin/discovery"
 	"srsx/proxy/origin/registration"
 	"srsx/proxy/session/quality"
-	"srsx/proxy/session/streamkey"
 	"srsx/proxy/transport/listen"
 )
 

@@ -11,7 +11,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/admin"
-	"srsx/proxy/session/access"
+	"srsx/proxy/gate/access"
 	"srsx/proxy/session/routing"
 	"srsx/test/kit/routertest"
 )

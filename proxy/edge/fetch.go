@@ -13,10 +13,10 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/gate/access"
 	"srsx/proxy/media/splice"
 	"srsx/proxy/meter"
 	"srsx/proxy/panics"
-	"srsx/proxy/session/access"
 	"srsx/proxy/session/failover"
 	"srsx/proxy/session/follow"
 )

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"srsx/proxy"
+	"srsx/proxy/gate/access"
 	"srsx/proxy/panics"
-	"srsx/proxy/session/access"
 	"srsx/proxy/session/follow"
 	"srsx/proxy/session/recovery"
 )

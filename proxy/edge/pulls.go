@@ -9,8 +9,8 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/gate/identify"
 	"srsx/proxy/origin/kind"
-	"srsx/proxy/session/identify"
 )
 
 // Stream is the protocol-specific part of a pull.

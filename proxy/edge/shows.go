@@ -1,6 +1,6 @@
 package edge
 
-import "srsx/proxy/session/show"
+import "srsx/proxy/gate/show"
 
 // Nothing in the media says which show it is of. A pull has the last group of pictures, and SRS holds the last frames of
 // a show back until the next one begins. So the viewers of another show get a new pull.

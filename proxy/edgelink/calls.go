@@ -15,7 +15,7 @@ import (
 	"srsx/lb"
 	"srsx/lb/group"
 	"srsx/proxy"
-	"srsx/proxy/session/access"
+	"srsx/proxy/gate/access"
 )
 
 // All that an edge may ask.

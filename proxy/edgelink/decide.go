@@ -8,7 +8,7 @@ import (
 	"srsx/lb"
 	"srsx/lb/group"
 	"srsx/proxy"
-	"srsx/proxy/session/access"
+	"srsx/proxy/gate/access"
 )
 
 // admit decides on a client of the edge.

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"srsx/lb/group"
-	"srsx/proxy/session/access"
+	"srsx/proxy/gate/access"
 	"srsx/proxy/session/sessions"
 )
 

@@ -24,9 +24,9 @@ import (
 	"srsx/lb"
 	"srsx/lb/group"
 	"srsx/proxy"
+	"srsx/proxy/gate/access"
+	"srsx/proxy/gate/hook"
 	"srsx/proxy/inet"
-	"srsx/proxy/session/access"
-	"srsx/proxy/session/hook"
 	"srsx/proxy/session/sessions"
 )
 

@@ -18,10 +18,10 @@ import (
 	"srsx/lb/group"
 	"srsx/lb/jobs"
 	"srsx/proxy"
+	"srsx/proxy/gate/access"
+	"srsx/proxy/gate/hook"
+	"srsx/proxy/gate/identify"
 	"srsx/proxy/inet"
-	"srsx/proxy/session/access"
-	"srsx/proxy/session/hook"
-	"srsx/proxy/session/identify"
 )
 
 // Gate decides on the clients of edges. The router implements it.

@@ -14,7 +14,7 @@ import (
 	"srsx/lb/group"
 	"srsx/proxy"
 	"srsx/proxy/edgelink/duplex"
-	"srsx/proxy/session/access"
+	"srsx/proxy/gate/access"
 	"srsx/proxy/session/sessions"
 )
 

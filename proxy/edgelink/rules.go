@@ -8,8 +8,8 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
-	"srsx/proxy/session/access"
-	"srsx/proxy/session/streamkey"
+	"srsx/proxy/gate/access"
+	"srsx/proxy/gate/streamkey"
 )
 
 var _ access.Upstream = (*Client)(nil)

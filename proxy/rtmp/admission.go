@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"srsx/proxy/session/identify"
+	"srsx/proxy/gate/identify"
 	"srsx/proxy/transport/rtmpwire"
 )
 

@@ -15,10 +15,10 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/gate/identify"
+	"srsx/proxy/gate/streamkey"
 	"srsx/proxy/inet"
 	"srsx/proxy/panics"
-	"srsx/proxy/session/identify"
-	"srsx/proxy/session/streamkey"
 	"srsx/proxy/transport/hop"
 	"srsx/proxy/transport/listen"
 	"srsx/proxy/transport/rtmpwire"

@@ -9,7 +9,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
-	"srsx/proxy/session/identify"
+	"srsx/proxy/gate/identify"
 	"srsx/proxy/transport/rtmpwire"
 )
 

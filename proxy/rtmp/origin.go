@@ -14,11 +14,11 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/gate/identify"
 	"srsx/proxy/origin/detect"
 	"srsx/proxy/origin/kind"
 	"srsx/proxy/panics"
 	"srsx/proxy/session/follow"
-	"srsx/proxy/session/identify"
 	"srsx/proxy/transport/freeze"
 	"srsx/proxy/transport/hop"
 	"srsx/proxy/transport/listen"

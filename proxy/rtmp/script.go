@@ -6,7 +6,7 @@ import (
 	"cmp"
 	"fmt"
 
-	"srsx/proxy/session/identify"
+	"srsx/proxy/gate/identify"
 	"srsx/proxy/transport/rtmpwire"
 )
 

@@ -15,8 +15,8 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/gate/streamkey"
 	"srsx/proxy/meter"
-	"srsx/proxy/session/streamkey"
 	"srsx/proxy/transport/listen"
 	"srsx/proxy/transport/rtspwire"
 )

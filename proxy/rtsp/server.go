@@ -20,11 +20,11 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/gate/identify"
+	"srsx/proxy/gate/streamkey"
 	"srsx/proxy/inet"
 	"srsx/proxy/panics"
 	"srsx/proxy/ratelimit"
-	"srsx/proxy/session/identify"
-	"srsx/proxy/session/streamkey"
 	"srsx/proxy/transport/listen"
 	"srsx/proxy/transport/relay"
 )

@@ -3,7 +3,7 @@ package srt
 import (
 	"strings"
 
-	"srsx/proxy/session/identify"
+	"srsx/proxy/gate/identify"
 	"srsx/proxy/srt/wire"
 )
 

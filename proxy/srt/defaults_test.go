@@ -5,10 +5,10 @@ import (
 	"testing"
 
 	"srsx/lb"
+	"srsx/proxy/gate/identify"
 	"srsx/proxy/origin/kind"
 	"srsx/proxy/origin/mediamtx"
 	"srsx/proxy/origin/srs"
-	"srsx/proxy/session/identify"
 	"srsx/proxy/session/routing"
 	"srsx/proxy/srt"
 	"srsx/proxy/srt/wire"

@@ -8,8 +8,8 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/edge"
+	"srsx/proxy/gate/identify"
 	"srsx/proxy/inet/urltext"
-	"srsx/proxy/session/identify"
 	"srsx/proxy/srt/wire"
 	"srsx/proxy/transport/hop"
 )

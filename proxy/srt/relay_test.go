@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"srsx/lb"
-	"srsx/proxy/session/identify"
+	"srsx/proxy/gate/identify"
 	"srsx/proxy/session/routing"
 	"srsx/proxy/session/sessions"
 	"srsx/proxy/srt"

@@ -16,10 +16,10 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/edge"
+	"srsx/proxy/gate/identify"
+	"srsx/proxy/gate/streamkey"
 	"srsx/proxy/origin/kind"
 	"srsx/proxy/ratelimit"
-	"srsx/proxy/session/identify"
-	"srsx/proxy/session/streamkey"
 	"srsx/proxy/srt/wire"
 	"srsx/proxy/transport/datagram"
 )

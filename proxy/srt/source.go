@@ -9,8 +9,8 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/edge"
+	"srsx/proxy/gate/identify"
 	"srsx/proxy/media/splice"
-	"srsx/proxy/session/identify"
 	"srsx/proxy/srt/wire"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy/edge"
-	"srsx/proxy/session/identify"
+	"srsx/proxy/gate/identify"
 )
 
 func TestViewerCannotChangeTheStreamIDOfAnEdge(t *testing.T) {

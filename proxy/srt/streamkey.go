@@ -1,7 +1,7 @@
 package srt
 
 import (
-	"srsx/proxy/session/streamkey"
+	"srsx/proxy/gate/streamkey"
 	"srsx/proxy/srt/wire"
 )
 

@@ -10,9 +10,9 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/gate/identify"
 	"srsx/proxy/inet/urltext"
 	"srsx/proxy/origin/kind"
-	"srsx/proxy/session/identify"
 	"srsx/proxy/transport/uplink"
 	"srsx/proxy/webrtc/relay"
 	"srsx/proxy/webrtc/sdp"

@@ -5,7 +5,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
-	"srsx/proxy/session/identify"
+	"srsx/proxy/gate/identify"
 )
 
 // RequestOf returns the request that an offer to a URL would make, if that is one of WHIP or WHEP. Of config

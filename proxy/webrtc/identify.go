@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"srsx/lb"
+	"srsx/proxy/gate/identify"
 	"srsx/proxy/inet/urltext"
-	"srsx/proxy/session/identify"
 )
 
 // call is the API operation that a path selects.

@@ -12,12 +12,12 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/gate/identify"
 	"srsx/proxy/inet"
 	"srsx/proxy/media/describe"
 	"srsx/proxy/origin/fingerprint"
 	"srsx/proxy/origin/kind"
 	"srsx/proxy/panics"
-	"srsx/proxy/session/identify"
 	"srsx/proxy/transport/hop"
 	"srsx/proxy/webrtc/ingest"
 	"srsx/proxy/webrtc/relay"

@@ -3,7 +3,7 @@ package webrtc
 import (
 	"context"
 
-	"srsx/proxy/session/streamkey"
+	"srsx/proxy/gate/streamkey"
 )
 
 // takeStreamKey notes the offer's stream key, and removes it from all that an origin gets.

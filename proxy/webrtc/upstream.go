@@ -17,10 +17,10 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/gate/identify"
 	"srsx/proxy/inet"
 	"srsx/proxy/origin/fingerprint"
 	"srsx/proxy/origin/kind"
-	"srsx/proxy/session/identify"
 	"srsx/proxy/tracing"
 	"srsx/proxy/transport/cors"
 	"srsx/proxy/transport/hop"

@@ -34,7 +34,7 @@ var wayOut = regexp.MustCompile(`^net\.Dial|^(datagram|tls|gosrt)\.Dial|\.(Uplin
 
 // servesNoClient lists the folders of proxy that send no media to a client. A new folder is checked.
 var servesNoClient = []string{
-	"proxy/admin", "proxy/channel", "proxy/inet", "proxy/origin", "proxy/session", "proxy/web",
+	"proxy/admin", "proxy/channel", "proxy/gate", "proxy/inet", "proxy/origin", "proxy/session", "proxy/web",
 	"proxy/transport/certs", "proxy/transport/datagram", "proxy/transport/roundtrip", "proxy/transport/uplink",
 }
 

@@ -30,9 +30,15 @@ var proxyOrder = []folder{
 	{"tracing", []string{contract}},
 	{"transport", []string{"ratelimit", "tracing"}},
 	{"origin", []string{"transport"}},
-	{"session", []string{"origin"}},
-	{"session/routing", []string{"session"}}, // its users know it as a proxy.Opener
-	{"edge", []string{"session"}},
+	{"gate/identify", []string{"origin"}},
+	{"session", []string{"gate/identify"}},
+	{"gate/show", []string{"session"}},
+	{"gate/streamkey", []string{contract}},
+	{"gate/owner", []string{"gate/identify"}},
+	{"gate/hook", []string{"gate/show"}},
+	{"gate/access", []string{"gate/hook", "gate/streamkey", "gate/owner"}},
+	{"session/routing", []string{"gate/access"}}, // its users know it as a proxy.Opener
+	{"edge", []string{"gate/access"}},
 	{"channel/channelview", []string{contract}},
 	{"channel", []string{"edge", "channel/channelview"}},
 	{"rtmp", []string{"edge"}},
@@ -40,7 +46,7 @@ var proxyOrder = []folder{
 	{"srt", []string{"edge"}},
 	{"webrtc", []string{"edge"}},
 	{"http/live", []string{"edge"}},
-	{"http/hls/link", []string{"session"}},
+	{"http/hls/link", []string{"gate/access"}},
 	{"http/hls/continuity", []string{"http/hls/link"}},
 	{"http/hls/route", []string{"http/hls/link"}},
 	{"http/hls/admit", []string{"http/hls/route", "http/hls/continuity", "edge"}},
@@ -48,7 +54,7 @@ var proxyOrder = []folder{
 	{"http/hls/fetch", []string{"http/hls/store", "channel/channelview"}},
 	{"http/hls", []string{"http/hls/fetch"}},
 	{"http/httpstream", []string{"http/live", "http/hls"}},
-	{"edgelink", []string{"session"}},
+	{"edgelink", []string{"gate/access"}},
 	{"admin", []string{"edgelink", "channel/channelview"}},
 	{"web", []string{"admin"}},
 }
@@ -104,8 +110,8 @@ func TestOrderListsExactlyTheFoldersOfProxy(t *testing.T) {
 func TestImportsAgainstTheOrderAreFound(t *testing.T) {
 	for from, to := range map[string]string{
 		"proxy":                  "proxy/session/sessions",
-		"proxy/transport/listen": "proxy/session/identify",
-		"proxy/origin/discovery": "proxy/session/identify",
+		"proxy/transport/listen": "proxy/gate/identify",
+		"proxy/origin/discovery": "proxy/gate/identify",
 		"proxy/origin/health":    "proxy/srt/wire",
 		"proxy/session/routing":  "proxy/rtmp",
 		"proxy/channel/control":  "proxy/admin",

@@ -22,7 +22,7 @@ var mayNameProducts = []string{
 	"proxy/admin/srsapi",              // the lists of streams and clients
 	"proxy/origin/registration",       // the heartbeat
 	"proxy/origin/discovery/names.go", // the hooks that origins call
-	"proxy/session/hook",              // the hooks that peers call
+	"proxy/gate/hook",                 // the hooks that peers call
 	"cmd/srsx/config/sections.go",     // "format: srs" of those hooks
 }
 

@@ -105,8 +105,8 @@ func (b *build) withShortHistories(tb testing.TB) {
 		{"proxy/channel/control/catalog.go", "keepDeleted =", brief},
 		{"proxy/http/hls/continuity/recorder.go", "endInterval =", "5 * time.Second"},
 		{"proxy/session/sessions/cuts.go", "maxCuts =", "50"},
-		{"proxy/session/streamkey/tables.go", "keepEnded =", "5 * time.Second"},
-		{"proxy/session/streamkey/tables.go", "keepOpened =", brief},
+		{"proxy/gate/streamkey/tables.go", "keepEnded =", "5 * time.Second"},
+		{"proxy/gate/streamkey/tables.go", "keepOpened =", brief},
 		{"proxy/webrtc/relay/peers.go", "endedTTL =", brief},
 	} {
 		// The old value becomes a comment.

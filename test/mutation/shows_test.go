@@ -77,8 +77,8 @@ func privateShows() map[string]mutation {
 			"after 1m30s",
 		},
 		"a private show outlasts a day": {
-			"proxy/session/show/rows.go", "> memory/2", "> memory*2",
-			[]string{"srsx/proxy/session/show", "-run", "^TestShowOnAirOutlastsThatDay$"},
+			"proxy/gate/show/rows.go", "> memory/2", "> memory*2",
+			[]string{"srsx/proxy/gate/show", "-run", "^TestShowOnAirOutlastsThatDay$"},
 			"after 26 hours",
 		},
 		"a private show is checked again after a wait for its origin": {

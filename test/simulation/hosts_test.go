@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"srsx/lb"
-	"srsx/proxy/session/streamkey"
+	"srsx/proxy/gate/streamkey"
 )
 
 // The pauses of promises.md, and the time that a user waits before it connects again.

@@ -10,13 +10,13 @@ import (
 	peergroup "srsx/lb/group"
 	"srsx/lb/replicated"
 	"srsx/proxy"
+	"srsx/proxy/gate/access"
+	"srsx/proxy/gate/streamkey"
 	"srsx/proxy/origin/health"
 	"srsx/proxy/origin/srs"
 	"srsx/proxy/ratelimit"
-	"srsx/proxy/session/access"
 	"srsx/proxy/session/routing"
 	"srsx/proxy/session/sessions"
-	"srsx/proxy/session/streamkey"
 )
 
 // sitePeer is a peer of a [site], whether it runs or not.

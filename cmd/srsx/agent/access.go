@@ -6,9 +6,9 @@ import (
 
 	"srsx/cmd/srsx/backend"
 	"srsx/lb"
-	"srsx/proxy/session/access"
+	"srsx/proxy/gate/access"
+	"srsx/proxy/gate/streamkey"
 	"srsx/proxy/session/sessions"
-	"srsx/proxy/session/streamkey"
 )
 
 func (a *agent) newGuard() *access.Guard {

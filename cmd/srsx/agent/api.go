@@ -19,9 +19,9 @@ import (
 	"srsx/proxy/admin"
 	"srsx/proxy/admin/doctor"
 	"srsx/proxy/admin/peers"
+	"srsx/proxy/gate/access"
 	"srsx/proxy/http/httpstream"
 	"srsx/proxy/http/httpstream/wayback"
-	"srsx/proxy/session/access"
 	"srsx/proxy/transport/listen"
 	"srsx/proxy/web/address"
 )

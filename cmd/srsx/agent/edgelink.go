@@ -11,10 +11,10 @@ import (
 	"srsx/proxy/admin"
 	"srsx/proxy/admin/peers"
 	"srsx/proxy/edgelink"
+	"srsx/proxy/gate/show"
 	peerkind "srsx/proxy/origin/peer"
 	"srsx/proxy/session/routing"
 	"srsx/proxy/session/sessions"
-	"srsx/proxy/session/show"
 	"srsx/proxy/transport/uplink"
 )
 

@@ -7,7 +7,7 @@ import (
 	"srsx/cmd/srsx/agent/origins"
 	"srsx/cmd/srsx/config"
 	"srsx/cmd/srsx/reconfig"
-	"srsx/proxy/session/access"
+	"srsx/proxy/gate/access"
 )
 
 func (a *agent) newConfigs() *reconfig.Manager {

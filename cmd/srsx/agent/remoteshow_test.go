@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"srsx/proxy/session/show"
+	"srsx/proxy/gate/show"
 	"srsx/test/kit/agenttest"
 	"srsx/test/kit/waittest"
 )

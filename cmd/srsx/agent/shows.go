@@ -7,9 +7,9 @@ import (
 
 	"srsx/cmd/srsx/agent/identity"
 	"srsx/lb"
+	"srsx/proxy/gate/show"
 	"srsx/proxy/origin/kind"
 	"srsx/proxy/session/routing"
-	"srsx/proxy/session/show"
 	"srsx/proxy/transport/freeze"
 )
 

@@ -15,9 +15,9 @@ import (
 	"srsx/lb/shared"
 	"srsx/proxy/admin/client"
 	"srsx/proxy/channel/control"
+	"srsx/proxy/gate/show"
+	"srsx/proxy/gate/streamkey"
 	"srsx/proxy/http/hls/continuity"
-	"srsx/proxy/session/show"
-	"srsx/proxy/session/streamkey"
 )
 
 // Schema returns the tables of all parts.

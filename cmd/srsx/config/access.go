@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"srsx/proxy/admin"
+	"srsx/proxy/gate/access"
+	"srsx/proxy/gate/identify"
 	"srsx/proxy/inet"
 	"srsx/proxy/origin/kind"
-	"srsx/proxy/session/access"
-	"srsx/proxy/session/identify"
 )
 
 const (

@@ -10,8 +10,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"srsx/proxy/gate/hook"
 	"srsx/proxy/inet"
-	"srsx/proxy/session/hook"
 )
 
 // A token of the API can write the shared configuration. It must not make a peer call any address that

@@ -15,9 +15,9 @@ import (
 	"srsx/proxy/channel"
 	"srsx/proxy/channel/assign"
 	"srsx/proxy/channel/control"
-	"srsx/proxy/session/access"
-	"srsx/proxy/session/identify"
-	"srsx/proxy/session/streamkey"
+	"srsx/proxy/gate/access"
+	"srsx/proxy/gate/identify"
+	"srsx/proxy/gate/streamkey"
 )
 
 const (

@@ -22,9 +22,9 @@ import (
 	"srsx/proxy/admin"
 	"srsx/proxy/admin/doctor"
 	"srsx/proxy/channel/control"
+	"srsx/proxy/gate/access"
 	"srsx/proxy/inet"
 	"srsx/proxy/inet/hostnet"
-	"srsx/proxy/session/access"
 	"srsx/proxy/transport/certs"
 	"srsx/proxy/transport/datagram"
 )

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"srsx/proxy/session/identify"
+	"srsx/proxy/gate/identify"
 )
 
 // minKeyInAddress is the length in bytes from which a part of a secret address or query counts as a secret itself.

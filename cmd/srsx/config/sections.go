@@ -12,9 +12,9 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy/admin"
+	"srsx/proxy/gate/hook"
 	"srsx/proxy/inet"
 	"srsx/proxy/ratelimit"
-	"srsx/proxy/session/hook"
 )
 
 // Defaults of the limits. They keep a scanner from filling the memory.

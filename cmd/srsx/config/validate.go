@@ -10,7 +10,7 @@ import (
 	"unicode"
 
 	"srsx/fsm"
-	"srsx/proxy/session/identify"
+	"srsx/proxy/gate/identify"
 	"srsx/proxy/session/viewerid"
 )
 

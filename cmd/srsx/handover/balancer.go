@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"srsx/lb"
-	"srsx/proxy/session/show"
+	"srsx/proxy/gate/show"
 )
 
 // Balancer returns a balancer that forwards requests and reports to the successor. Reads get what

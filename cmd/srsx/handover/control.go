@@ -12,9 +12,9 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/gate/show"
 	"srsx/proxy/session/quality"
 	"srsx/proxy/session/routing"
-	"srsx/proxy/session/show"
 )
 
 const (

@@ -16,7 +16,7 @@ import (
 	"srsx/cmd/srsx/command"
 	"srsx/cmd/srsx/config"
 	"srsx/proxy/admin/client"
-	"srsx/proxy/session/access"
+	"srsx/proxy/gate/access"
 )
 
 func (b builder) configCommand() *cli.Command {

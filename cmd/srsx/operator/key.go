@@ -17,7 +17,7 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/admin"
 	"srsx/proxy/admin/client"
-	"srsx/proxy/session/streamkey"
+	"srsx/proxy/gate/streamkey"
 )
 
 const keysPath = "/api/v1/keys"

@@ -13,7 +13,7 @@ import (
 	"srsx/cmd/srsx/config"
 	"srsx/lb"
 	"srsx/proxy/admin/client"
-	"srsx/proxy/session/streamkey"
+	"srsx/proxy/gate/streamkey"
 )
 
 // plan is a change that has been validated.

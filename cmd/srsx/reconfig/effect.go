@@ -4,8 +4,8 @@ import (
 	"errors"
 
 	"srsx/cmd/srsx/config"
-	"srsx/proxy/session/access"
-	"srsx/proxy/session/streamkey"
+	"srsx/proxy/gate/access"
+	"srsx/proxy/gate/streamkey"
 )
 
 // effectOf returns what a change of the configuration does to this peer's clients. It leaves out the rules

@@ -9,9 +9,9 @@ import (
 
 	"srsx/lb"
 	"srsx/lb/group"
+	"srsx/proxy/gate/streamkey"
 	"srsx/proxy/session/quality"
 	"srsx/proxy/session/sessions"
-	"srsx/proxy/session/streamkey"
 )
 
 // timeout is how long a question waits for the slowest peer.

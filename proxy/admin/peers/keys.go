@@ -8,7 +8,7 @@ import (
 
 	"srsx/lb/group"
 	"srsx/lb/jobs"
-	"srsx/proxy/session/streamkey"
+	"srsx/proxy/gate/streamkey"
 )
 
 const callHasKey = group.Call[keyQuestion, keyAnswer](group.HasKey)

@@ -7,7 +7,7 @@ import (
 
 	"srsx/lb"
 	"srsx/lb/group"
-	"srsx/proxy/session/identify"
+	"srsx/proxy/gate/identify"
 	"srsx/proxy/session/sessions"
 )
 

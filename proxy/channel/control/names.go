@@ -8,7 +8,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
-	"srsx/proxy/session/identify"
+	"srsx/proxy/gate/identify"
 )
 
 // ErrReserved refuses or ends a publisher that uses the name of a channel.

@@ -11,11 +11,11 @@ import (
 	"strings"
 	"time"
 
+	"srsx/proxy/gate/show"
 	"srsx/proxy/http/hls/admit"
 	"srsx/proxy/http/hls/link"
 	"srsx/proxy/http/hls/route"
 	"srsx/proxy/http/hls/store"
-	"srsx/proxy/session/show"
 )
 
 var (

@@ -8,13 +8,13 @@ import (
 	"strconv"
 	"time"
 
+	"srsx/proxy/gate/identify"
 	"srsx/proxy/http/hls/admit"
 	"srsx/proxy/http/hls/fetch"
 	"srsx/proxy/http/hls/link"
 	"srsx/proxy/http/hls/store"
 	"srsx/proxy/media/m3u8"
 	"srsx/proxy/origin/fingerprint"
-	"srsx/proxy/session/identify"
 	"srsx/proxy/transport/hop"
 	"srsx/proxy/transport/http1"
 )

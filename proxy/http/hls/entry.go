@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/proxy/gate/show"
 	"srsx/proxy/http/hls/fetch"
 	"srsx/proxy/http/hls/link"
 	"srsx/proxy/http/hls/store"
 	"srsx/proxy/media/m3u8"
-	"srsx/proxy/session/show"
 	"srsx/proxy/transport/http1"
 )
 

@@ -11,8 +11,8 @@ import (
 	"testing"
 
 	"srsx/lb"
+	"srsx/proxy/gate/access"
 	"srsx/proxy/http/httpstream"
-	"srsx/proxy/session/access"
 	"srsx/test/kit/httpporttest"
 	"srsx/test/kit/origintest"
 	"srsx/test/kit/waittest"

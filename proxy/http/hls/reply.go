@@ -7,12 +7,12 @@ import (
 	"strings"
 
 	"srsx/lb"
+	"srsx/proxy/gate/show"
 	"srsx/proxy/http/hls/fetch"
 	"srsx/proxy/http/hls/link"
 	"srsx/proxy/http/hls/route"
 	"srsx/proxy/media/m3u8"
 	"srsx/proxy/media/mpd"
-	"srsx/proxy/session/show"
 	"srsx/proxy/transport/http1"
 )
 

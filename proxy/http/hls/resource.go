@@ -10,14 +10,14 @@ import (
 	"strings"
 
 	"srsx/lb"
+	"srsx/proxy/gate/access"
+	"srsx/proxy/gate/identify"
 	"srsx/proxy/http/hls/admit"
 	"srsx/proxy/http/hls/fetch"
 	"srsx/proxy/http/hls/link"
 	"srsx/proxy/http/hls/route"
 	"srsx/proxy/http/hls/store"
 	"srsx/proxy/inet/urltext"
-	"srsx/proxy/session/access"
-	"srsx/proxy/session/identify"
 	"srsx/proxy/transport/hop"
 	"srsx/proxy/transport/http1"
 )

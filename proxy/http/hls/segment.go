@@ -5,12 +5,12 @@ import (
 	"errors"
 	"net/http"
 
+	"srsx/proxy/gate/show"
 	"srsx/proxy/http/hls/admit"
 	"srsx/proxy/http/hls/fetch"
 	"srsx/proxy/http/hls/link"
 	"srsx/proxy/http/hls/route"
 	"srsx/proxy/http/hls/store"
-	"srsx/proxy/session/show"
 	"srsx/proxy/transport/http1"
 )
 

@@ -7,13 +7,13 @@ import (
 	"path"
 
 	"srsx/lb"
+	"srsx/proxy/gate/access"
+	"srsx/proxy/gate/show"
 	"srsx/proxy/http/hls/admit"
 	"srsx/proxy/http/hls/fetch"
 	"srsx/proxy/http/hls/link"
 	"srsx/proxy/http/hls/route"
 	"srsx/proxy/origin/detect"
-	"srsx/proxy/session/access"
-	"srsx/proxy/session/show"
 	"srsx/proxy/transport/http1"
 )
 

@@ -25,6 +25,7 @@ import (
 	"srsx/lb"
 	"srsx/lb/group"
 	"srsx/proxy/edge"
+	"srsx/proxy/gate/show"
 	"srsx/proxy/http/hls/admit"
 	"srsx/proxy/http/hls/continuity"
 	"srsx/proxy/http/hls/fetch"
@@ -32,7 +33,6 @@ import (
 	"srsx/proxy/http/hls/route"
 	"srsx/proxy/http/hls/store"
 	"srsx/proxy/lru"
-	"srsx/proxy/session/show"
 )
 
 // defaultHoldTime is the least life of a session after its last request.

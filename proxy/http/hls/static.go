@@ -8,10 +8,10 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/gate/owner"
+	"srsx/proxy/gate/show"
 	"srsx/proxy/http/hls/admit"
 	"srsx/proxy/http/hls/link"
-	"srsx/proxy/session/owner"
-	"srsx/proxy/session/show"
 	"srsx/proxy/transport/http1"
 )
 

@@ -13,10 +13,10 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/gate/access"
 	"srsx/proxy/http/hls/route"
 	"srsx/proxy/http/httpstream"
 	"srsx/proxy/inet"
-	"srsx/proxy/session/access"
 	"srsx/proxy/session/routing"
 	"srsx/proxy/transport/hop"
 	"srsx/test/kit/httpporttest"

@@ -8,9 +8,9 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/gate/show"
 	"srsx/proxy/http/hls/link"
 	"srsx/proxy/http/httpstream/wayback"
-	"srsx/proxy/session/show"
 	"srsx/proxy/transport/cors"
 	"srsx/proxy/transport/hop"
 	"srsx/proxy/transport/http1"

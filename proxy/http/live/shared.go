@@ -10,8 +10,8 @@ import (
 
 	"srsx/proxy"
 	"srsx/proxy/edge"
+	"srsx/proxy/gate/identify"
 	"srsx/proxy/panics"
-	"srsx/proxy/session/identify"
 	"srsx/proxy/transport/hop"
 	"srsx/proxy/transport/http1"
 )

@@ -12,9 +12,9 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/edge"
+	"srsx/proxy/gate/identify"
 	"srsx/proxy/media/splice"
 	"srsx/proxy/origin/advice"
-	"srsx/proxy/session/identify"
 	"srsx/proxy/transport/http1"
 )
 

@@ -17,11 +17,11 @@ import (
 	"srsx/lb"
 	"srsx/lb/jobs"
 	"srsx/lb/local"
+	"srsx/proxy/gate/identify"
 	"srsx/proxy/origin/discovery"
 	"srsx/proxy/origin/kind"
 	"srsx/proxy/origin/mediamtx"
 	"srsx/proxy/origin/srs"
-	"srsx/proxy/session/identify"
 )
 
 // fleet is a balancer with the origins a and b, and the transport to their APIs.

@@ -10,8 +10,8 @@ import (
 	"testing/iotest"
 
 	"srsx/lb"
+	"srsx/proxy/gate/identify"
 	"srsx/proxy/origin/discovery"
-	"srsx/proxy/session/identify"
 	"srsx/test/kit/proxytest"
 )
 

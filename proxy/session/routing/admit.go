@@ -9,12 +9,12 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/gate/access"
+	"srsx/proxy/gate/identify"
+	"srsx/proxy/gate/show"
+	"srsx/proxy/gate/streamkey"
 	"srsx/proxy/panics"
 	"srsx/proxy/ratelimit"
-	"srsx/proxy/session/access"
-	"srsx/proxy/session/identify"
-	"srsx/proxy/session/show"
-	"srsx/proxy/session/streamkey"
 	"srsx/proxy/transport/freeze"
 )
 

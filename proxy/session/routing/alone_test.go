@@ -14,9 +14,9 @@ import (
 	"srsx/lb/local"
 	"srsx/lb/shared"
 	"srsx/proxy"
-	"srsx/proxy/session/access"
+	"srsx/proxy/gate/access"
+	"srsx/proxy/gate/show"
 	"srsx/proxy/session/routing"
-	"srsx/proxy/session/show"
 	"srsx/test/kit/routertest"
 )
 

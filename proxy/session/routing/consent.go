@@ -7,10 +7,10 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
-	"srsx/proxy/session/access"
-	"srsx/proxy/session/identify"
+	"srsx/proxy/gate/access"
+	"srsx/proxy/gate/identify"
+	"srsx/proxy/gate/show"
 	"srsx/proxy/session/sessions"
-	"srsx/proxy/session/show"
 )
 
 // A guest that gets no media must not spend a token that its hook accepts only once; see [access.Consent].

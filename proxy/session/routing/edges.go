@@ -7,8 +7,8 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
-	"srsx/proxy/session/identify"
-	"srsx/proxy/session/show"
+	"srsx/proxy/gate/identify"
+	"srsx/proxy/gate/show"
 )
 
 // Upstream admits the clients of an edge with a token. See package edgelink.

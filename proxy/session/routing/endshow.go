@@ -9,8 +9,8 @@ import (
 	"srsx/lb/group"
 	"srsx/lb/jobs"
 	"srsx/proxy"
+	"srsx/proxy/gate/show"
 	"srsx/proxy/session/sessions"
-	"srsx/proxy/session/show"
 )
 
 const callEndShow = group.Call[lb.Stream, bool](group.EndShow)

@@ -10,7 +10,7 @@ import (
 	"srsx/lb"
 	"srsx/lb/local"
 	"srsx/proxy"
-	"srsx/proxy/session/access"
+	"srsx/proxy/gate/access"
 	"srsx/proxy/session/routing"
 	"srsx/proxy/session/sessions"
 	"srsx/test/kit/routertest"

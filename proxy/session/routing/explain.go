@@ -2,7 +2,7 @@ package routing
 
 import (
 	"srsx/proxy"
-	"srsx/proxy/session/identify"
+	"srsx/proxy/gate/identify"
 )
 
 // ExplainAccess returns the grant that [Router.Open] would give a client, and whether hooks would then decide.

@@ -5,7 +5,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
-	"srsx/proxy/session/streamkey"
+	"srsx/proxy/gate/streamkey"
 )
 
 // EncoderWithKey returns how the shows name an encoder whose only parameter is a stream key.

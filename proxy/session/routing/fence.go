@@ -12,8 +12,8 @@ import (
 	"srsx/lb/group"
 	"srsx/lb/jobs"
 	"srsx/proxy"
+	"srsx/proxy/gate/show"
 	"srsx/proxy/session/sessions"
-	"srsx/proxy/session/show"
 	"srsx/proxy/transport/freeze"
 )
 

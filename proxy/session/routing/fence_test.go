@@ -15,10 +15,10 @@ import (
 	"srsx/lb/local"
 	"srsx/lb/shared"
 	"srsx/proxy"
-	"srsx/proxy/session/access"
+	"srsx/proxy/gate/access"
+	"srsx/proxy/gate/show"
+	"srsx/proxy/gate/streamkey"
 	"srsx/proxy/session/routing"
-	"srsx/proxy/session/show"
-	"srsx/proxy/session/streamkey"
 	"srsx/test/kit/routertest"
 )
 

@@ -9,11 +9,11 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
-	"srsx/proxy/session/access"
-	"srsx/proxy/session/identify"
-	"srsx/proxy/session/owner"
-	"srsx/proxy/session/show"
-	"srsx/proxy/session/streamkey"
+	"srsx/proxy/gate/access"
+	"srsx/proxy/gate/identify"
+	"srsx/proxy/gate/owner"
+	"srsx/proxy/gate/show"
+	"srsx/proxy/gate/streamkey"
 )
 
 var errWasPrivate = fmt.Errorf("%w: the file may be from the time when a stream was locked", proxy.ErrForbidden)

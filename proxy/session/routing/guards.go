@@ -5,8 +5,8 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
-	"srsx/proxy/session/access"
-	"srsx/proxy/session/show"
+	"srsx/proxy/gate/access"
+	"srsx/proxy/gate/show"
 )
 
 // GuardsPlaying reports whether a player needs this peer's permission.

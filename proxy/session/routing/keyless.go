@@ -5,8 +5,8 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
-	"srsx/proxy/session/access"
-	"srsx/proxy/session/identify"
+	"srsx/proxy/gate/access"
+	"srsx/proxy/gate/identify"
 	"srsx/proxy/session/sessions"
 )
 

@@ -10,9 +10,9 @@ import (
 	"srsx/lb"
 	"srsx/lb/group"
 	"srsx/lb/jobs"
-	"srsx/proxy/session/identify"
+	"srsx/proxy/gate/identify"
+	"srsx/proxy/gate/show"
 	"srsx/proxy/session/sessions"
-	"srsx/proxy/session/show"
 )
 
 // A permit ends with its show, but origins and edges keep their viewers connected from one publisher to the next. So the

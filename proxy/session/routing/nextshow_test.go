@@ -8,8 +8,8 @@ import (
 
 	"srsx/lb"
 	"srsx/lb/group"
+	"srsx/proxy/gate/show"
 	"srsx/proxy/session/routing"
-	"srsx/proxy/session/show"
 )
 
 // perform has a short show, a minute from now.

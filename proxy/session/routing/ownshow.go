@@ -8,8 +8,8 @@ import (
 	"srsx/lb"
 	"srsx/lb/jobs"
 	"srsx/proxy"
+	"srsx/proxy/gate/show"
 	"srsx/proxy/session/sessions"
-	"srsx/proxy/session/show"
 	"srsx/proxy/transport/freeze"
 )
 

@@ -8,8 +8,8 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/gate/show"
 	"srsx/proxy/session/routing"
-	"srsx/proxy/session/show"
 )
 
 // connectGuest returns how long a new viewer was held before it could reach the origin.

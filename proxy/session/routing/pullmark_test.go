@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"srsx/proxy"
-	"srsx/proxy/session/access"
+	"srsx/proxy/gate/access"
 	"srsx/proxy/session/routing"
 )
 

@@ -8,9 +8,9 @@ import (
 	"srsx/lb"
 	"srsx/lb/jobs"
 	"srsx/proxy"
-	"srsx/proxy/session/access"
-	"srsx/proxy/session/identify"
-	"srsx/proxy/session/show"
+	"srsx/proxy/gate/access"
+	"srsx/proxy/gate/identify"
+	"srsx/proxy/gate/show"
 )
 
 // An edge without a token has no link on which it could hear of a show. So it asks upstream for each new viewer of a

@@ -12,10 +12,10 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/gate/access"
+	"srsx/proxy/gate/show"
 	"srsx/proxy/panics"
-	"srsx/proxy/session/access"
 	"srsx/proxy/session/sessions"
-	"srsx/proxy/session/show"
 )
 
 // maxRenewals bounds the viewers that a peer checks at a time, since each may be a call of a hook.

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"srsx/lb/jobs"
-	"srsx/proxy/session/access"
+	"srsx/proxy/gate/access"
 	"srsx/proxy/session/sessions"
 )
 

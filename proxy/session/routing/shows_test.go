@@ -9,7 +9,7 @@ import (
 
 	"srsx/fsm"
 	"srsx/lb"
-	"srsx/proxy/session/show"
+	"srsx/proxy/gate/show"
 	"srsx/test/kit/grouptest"
 )
 

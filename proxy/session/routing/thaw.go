@@ -7,8 +7,8 @@ import (
 
 	"srsx/lb"
 	"srsx/lb/jobs"
+	"srsx/proxy/gate/show"
 	"srsx/proxy/session/sessions"
-	"srsx/proxy/session/show"
 )
 
 // ReviewAfterFreeze returns when no viewer is left that could get a show which has begun while this process stood still.

@@ -10,9 +10,9 @@ import (
 	"srsx/lb"
 	"srsx/lb/local"
 	"srsx/proxy"
-	"srsx/proxy/session/access"
+	"srsx/proxy/gate/access"
+	"srsx/proxy/gate/streamkey"
 	"srsx/proxy/session/routing"
-	"srsx/proxy/session/streamkey"
 	"srsx/test/kit/freezetest"
 )
 

@@ -13,7 +13,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"srsx/proxy/session/identify"
+	"srsx/proxy/gate/identify"
 )
 
 const (

@@ -6,8 +6,8 @@ import (
 
 	"srsx/lb/local"
 	"srsx/proxy"
-	"srsx/proxy/session/access"
-	"srsx/proxy/session/streamkey"
+	"srsx/proxy/gate/access"
+	"srsx/proxy/gate/streamkey"
 	"srsx/test/kit/waittest"
 )
 

@@ -18,9 +18,9 @@ import (
 	"srsx/lb/group"
 	"srsx/lb/jobs"
 	"srsx/proxy"
+	"srsx/proxy/gate/streamkey"
 	"srsx/proxy/origin/fingerprint"
 	"srsx/proxy/panics"
-	"srsx/proxy/session/streamkey"
 	"srsx/proxy/transport/datagram"
 )
 

@@ -6,9 +6,9 @@ import (
 	"srsx/cmd/srsx/config"
 	"srsx/cmd/srsx/reconfig"
 	"srsx/lb"
-	"srsx/proxy/session/access"
-	"srsx/proxy/session/hook"
-	"srsx/proxy/session/identify"
+	"srsx/proxy/gate/access"
+	"srsx/proxy/gate/hook"
+	"srsx/proxy/gate/identify"
 )
 
 // Policy is all that decides on clients at one peer. It is safe for concurrent use.

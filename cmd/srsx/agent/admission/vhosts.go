@@ -8,9 +8,9 @@ import (
 
 	"srsx/lb"
 	"srsx/lb/jobs"
-	"srsx/proxy/session/access"
-	"srsx/proxy/session/identify"
-	"srsx/proxy/session/streamkey"
+	"srsx/proxy/gate/access"
+	"srsx/proxy/gate/identify"
+	"srsx/proxy/gate/streamkey"
 )
 
 // vhostKeeper keeps the vhosts in force: the configured ones, and those with locked streams.

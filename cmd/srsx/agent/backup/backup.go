@@ -17,8 +17,8 @@ import (
 	"srsx/proxy/admin"
 	"srsx/proxy/admin/client"
 	"srsx/proxy/admin/peers"
-	"srsx/proxy/session/access"
-	"srsx/proxy/session/streamkey"
+	"srsx/proxy/gate/access"
+	"srsx/proxy/gate/streamkey"
 )
 
 // Group is the log that peers share, in Raft or Redis. Its errors wrap those of package lb.

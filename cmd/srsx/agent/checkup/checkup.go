@@ -15,10 +15,10 @@ import (
 	"srsx/proxy/admin/client"
 	"srsx/proxy/admin/doctor"
 	"srsx/proxy/edgelink"
+	"srsx/proxy/gate/access"
+	"srsx/proxy/gate/hook"
 	"srsx/proxy/origin/detect"
 	"srsx/proxy/origin/static"
-	"srsx/proxy/session/access"
-	"srsx/proxy/session/hook"
 	"srsx/proxy/transport/certs"
 )
 

@@ -14,8 +14,8 @@ import (
 	"srsx/lb"
 	"srsx/lb/group"
 	"srsx/proxy/admin/doctor"
+	"srsx/proxy/gate/streamkey"
 	"srsx/proxy/session/outcome"
-	"srsx/proxy/session/streamkey"
 )
 
 // OwnFindings returns what only this peer knows to be wrong. The doctor of every peer shows it.

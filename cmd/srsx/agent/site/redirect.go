@@ -10,10 +10,10 @@ import (
 
 	"srsx/lb"
 	"srsx/lb/locate"
+	"srsx/proxy/gate/identify"
 	"srsx/proxy/http/httpstream/wayback"
 	"srsx/proxy/inet"
 	"srsx/proxy/inet/urltext"
-	"srsx/proxy/session/identify"
 	"srsx/proxy/transport/hop"
 )
 

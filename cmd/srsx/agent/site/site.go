@@ -18,10 +18,10 @@ import (
 	"srsx/proxy/admin/client"
 	"srsx/proxy/edge"
 	"srsx/proxy/edgelink"
+	"srsx/proxy/gate/access"
+	"srsx/proxy/gate/identify"
 	"srsx/proxy/http/httpstream/wayback"
 	"srsx/proxy/inet/hostnet"
-	"srsx/proxy/session/access"
-	"srsx/proxy/session/identify"
 	"srsx/proxy/transport/certs"
 	"srsx/proxy/web/address"
 )

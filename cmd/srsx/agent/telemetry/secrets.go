@@ -10,9 +10,9 @@ import (
 	"sync/atomic"
 	"unicode"
 
+	"srsx/proxy/gate/access"
+	"srsx/proxy/gate/streamkey"
 	"srsx/proxy/inet/urltext"
-	"srsx/proxy/session/access"
-	"srsx/proxy/session/streamkey"
 )
 
 const (

@@ -7,9 +7,9 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/gate/identify"
 	"srsx/proxy/http/hls/link"
 	"srsx/proxy/http/hls/route"
-	"srsx/proxy/session/identify"
 )
 
 // A session covers an address and a stream, and a hint covers a folder. Both are too coarse for

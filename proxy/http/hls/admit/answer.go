@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
+	"srsx/proxy/gate/access"
+	"srsx/proxy/gate/identify"
 	"srsx/proxy/http/hls/link"
-	"srsx/proxy/session/access"
-	"srsx/proxy/session/identify"
 	"srsx/proxy/transport/http1"
 )
 

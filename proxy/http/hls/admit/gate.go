@@ -11,9 +11,9 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/gate/access"
 	"srsx/proxy/http/hls/link"
 	"srsx/proxy/http/hls/route"
-	"srsx/proxy/session/access"
 	"srsx/proxy/session/viewerid"
 	"srsx/proxy/transport/http1"
 )

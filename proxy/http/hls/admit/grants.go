@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"srsx/lb"
-	"srsx/proxy/session/show"
+	"srsx/proxy/gate/show"
 )
 
 // Grant is a request that the rules and hooks have allowed within a session.

@@ -5,9 +5,9 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/gate/access"
+	"srsx/proxy/gate/show"
 	"srsx/proxy/http/hls/link"
-	"srsx/proxy/session/access"
-	"srsx/proxy/session/show"
 )
 
 // The links of a guarded stream are the same for all viewers, so that caches share them, and cannot be

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"srsx/proxy"
+	"srsx/proxy/gate/show"
 	"srsx/proxy/http/hls/link"
 	"srsx/proxy/http/hls/route"
-	"srsx/proxy/session/show"
 	"srsx/proxy/transport/http1"
 )
 

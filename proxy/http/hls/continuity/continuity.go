@@ -26,10 +26,10 @@ import (
 
 	"srsx/lb"
 	"srsx/lb/group"
+	"srsx/proxy/gate/show"
 	"srsx/proxy/http/hls/link"
 	"srsx/proxy/media/m3u8"
 	"srsx/proxy/origin/fingerprint"
-	"srsx/proxy/session/show"
 )
 
 // Config configures a [Tracker].

@@ -4,7 +4,7 @@ import (
 	"runtime/debug"
 	"time"
 
-	"srsx/proxy/session/show"
+	"srsx/proxy/gate/show"
 )
 
 const (

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/proxy/gate/show"
 	"srsx/proxy/origin/fingerprint"
-	"srsx/proxy/session/show"
 )
 
 // numbering maps the sequence numbers of a playlist's present run to those that players see. A

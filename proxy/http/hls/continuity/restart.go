@@ -4,8 +4,8 @@ import (
 	"encoding/json"
 	"time"
 
+	"srsx/proxy/gate/show"
 	"srsx/proxy/media/m3u8"
-	"srsx/proxy/session/show"
 )
 
 // maxSavedViews bounds the last playlists that a hot restart passes on, in bytes by [window.size].

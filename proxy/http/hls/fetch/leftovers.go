@@ -19,13 +19,13 @@ import (
 	"srsx/lb/jobs"
 	"srsx/proxy"
 	"srsx/proxy/channel/channelview"
+	"srsx/proxy/gate/show"
 	"srsx/proxy/http/hls/continuity"
 	"srsx/proxy/http/hls/link"
 	"srsx/proxy/http/hls/route"
 	"srsx/proxy/media/m3u8"
 	"srsx/proxy/media/mpd"
 	"srsx/proxy/origin/kind"
-	"srsx/proxy/session/show"
 	"srsx/proxy/transport/http1"
 )
 

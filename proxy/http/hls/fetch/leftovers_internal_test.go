@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/proxy/gate/show"
 	"srsx/proxy/http/hls/route"
 	"srsx/proxy/media/m3u8"
-	"srsx/proxy/session/show"
 )
 
 // mediaOf reads a picture of a playlist: a dot lasts 2 s and a comma 1 s, a bar is a discontinuity, and an

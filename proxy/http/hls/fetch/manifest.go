@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/proxy/gate/show"
 	"srsx/proxy/http/hls/link"
 	"srsx/proxy/http/hls/route"
 	"srsx/proxy/media/mpd"
-	"srsx/proxy/session/show"
 )
 
 // A DASH manifest gets no links, so its viewers ask for files by name. Those open while a manifest of the present show

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/proxy/gate/show"
 	"srsx/proxy/http/hls/route"
 	"srsx/proxy/media/mpd"
-	"srsx/proxy/session/show"
 	"srsx/test/kit/proxytest"
 )
 

@@ -9,12 +9,12 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/proxy/gate/identify"
 	"srsx/proxy/http/hls/admit"
 	"srsx/proxy/http/hls/continuity"
 	"srsx/proxy/http/hls/link"
 	"srsx/proxy/http/hls/route"
 	"srsx/proxy/origin/fingerprint"
-	"srsx/proxy/session/identify"
 )
 
 // TrackedRequest names a playlist for the tracker. Requests with equal credentials and unlisted

@@ -12,6 +12,7 @@ import (
 
 	"srsx/lb"
 	"srsx/lb/jobs"
+	"srsx/proxy/gate/show"
 	"srsx/proxy/http/hls/admit"
 	"srsx/proxy/http/hls/continuity"
 	"srsx/proxy/http/hls/link"
@@ -19,7 +20,6 @@ import (
 	"srsx/proxy/http/hls/store"
 	"srsx/proxy/media/m3u8"
 	"srsx/proxy/origin/fingerprint"
-	"srsx/proxy/session/show"
 	"srsx/proxy/transport/http1"
 )
 

@@ -15,14 +15,14 @@ import (
 	"srsx/lb"
 	"srsx/lb/jobs"
 	"srsx/proxy"
+	"srsx/proxy/gate/identify"
+	"srsx/proxy/gate/show"
 	"srsx/proxy/http/hls/admit"
 	"srsx/proxy/http/hls/link"
 	"srsx/proxy/http/hls/route"
 	"srsx/proxy/media/mpd"
 	"srsx/proxy/origin/detect"
 	"srsx/proxy/origin/fingerprint"
-	"srsx/proxy/session/identify"
-	"srsx/proxy/session/show"
 	"srsx/proxy/transport/http1"
 )
 

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"srsx/lb"
+	"srsx/proxy/gate/identify"
 	"srsx/proxy/origin/kind"
-	"srsx/proxy/session/identify"
 )
 
 // A stream's playlist has two addresses, /live/cam.m3u8 and /live/cam/index.m3u8, and an origin serves

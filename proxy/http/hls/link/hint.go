@@ -17,8 +17,8 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/proxy/gate/show"
 	"srsx/proxy/origin/fingerprint"
-	"srsx/proxy/session/show"
 )
 
 const (

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/proxy/gate/show"
 	"srsx/proxy/origin/fingerprint"
-	"srsx/proxy/session/show"
 	"srsx/proxy/transport/http1"
 )
 

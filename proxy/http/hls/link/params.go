@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"strings"
 
+	"srsx/proxy/gate/access"
 	"srsx/proxy/media/m3u8"
-	"srsx/proxy/session/access"
 )
 
 // The functions of this file edit a query. Other parameters keep their order and spelling.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"srsx/lb"
-	"srsx/proxy/session/show"
+	"srsx/proxy/gate/show"
 )
 
 type wholeQuery struct{}

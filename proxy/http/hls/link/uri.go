@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"srsx/proxy/gate/show"
 	"srsx/proxy/inet/urltext"
-	"srsx/proxy/session/show"
 	"srsx/proxy/transport/http1"
 )
 

@@ -6,8 +6,8 @@ import (
 	"regexp"
 	"strings"
 
+	"srsx/proxy/gate/identify"
 	"srsx/proxy/media/m3u8"
-	"srsx/proxy/session/identify"
 )
 
 // variablePrefix starts a parameter that follows the hint of a variant and has one of the master's

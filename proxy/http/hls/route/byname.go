@@ -7,9 +7,9 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/gate/identify"
+	"srsx/proxy/gate/owner"
 	"srsx/proxy/http/hls/link"
-	"srsx/proxy/session/identify"
-	"srsx/proxy/session/owner"
 )
 
 // PlayRequest returns the request to play a stream with the viewer's parameters.

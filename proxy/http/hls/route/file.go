@@ -13,8 +13,8 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/gate/identify"
 	"srsx/proxy/http/hls/link"
-	"srsx/proxy/session/identify"
 	"srsx/proxy/transport/http1"
 )
 

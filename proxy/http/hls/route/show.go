@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"srsx/lb"
-	"srsx/proxy/session/show"
+	"srsx/proxy/gate/show"
 	"srsx/proxy/transport/freeze"
 	"srsx/proxy/transport/http1"
 )

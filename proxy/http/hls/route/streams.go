@@ -7,11 +7,11 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/proxy/gate/identify"
+	"srsx/proxy/gate/show"
 	"srsx/proxy/http/hls/link"
 	"srsx/proxy/origin/fingerprint"
 	"srsx/proxy/origin/kind"
-	"srsx/proxy/session/identify"
-	"srsx/proxy/session/show"
 	"srsx/proxy/transport/http1"
 )
 

@@ -7,9 +7,9 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/gate/identify"
+	"srsx/proxy/gate/owner"
 	"srsx/proxy/http/hls/link"
-	"srsx/proxy/session/identify"
-	"srsx/proxy/session/owner"
 )
 
 // An unlisted file has no valid hint, and maybe no placed stream: a recording, or a segment whose

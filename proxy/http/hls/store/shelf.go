@@ -7,11 +7,11 @@ import (
 	"slices"
 	"time"
 
+	"srsx/proxy/gate/show"
 	"srsx/proxy/http/hls/continuity"
 	"srsx/proxy/http/hls/link"
 	"srsx/proxy/http/hls/route"
 	"srsx/proxy/media/m3u8"
-	"srsx/proxy/session/show"
 )
 
 const (

@@ -16,11 +16,11 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/proxy/gate/show"
 	"srsx/proxy/http/hls/continuity"
 	"srsx/proxy/http/hls/link"
 	"srsx/proxy/http/hls/route"
 	"srsx/proxy/origin/fingerprint"
-	"srsx/proxy/session/show"
 	"srsx/proxy/transport/http1"
 )
 

@@ -18,11 +18,11 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/gate/identify"
+	"srsx/proxy/gate/owner"
 	"srsx/proxy/inet"
 	"srsx/proxy/origin/kind"
 	"srsx/proxy/ratelimit"
-	"srsx/proxy/session/identify"
-	"srsx/proxy/session/owner"
 	"srsx/proxy/transport/uplink"
 )
 

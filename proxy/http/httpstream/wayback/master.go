@@ -10,8 +10,8 @@ import (
 	"strings"
 	"unicode"
 
+	"srsx/proxy/gate/identify"
 	"srsx/proxy/media/m3u8"
-	"srsx/proxy/session/identify"
 	"srsx/proxy/transport/hop"
 	"srsx/proxy/transport/http1"
 )
