@@ -5,7 +5,9 @@ import (
 	"net/http"
 	"time"
 
+	"srsx/lb"
 	"srsx/proxy/apiview"
+	"srsx/proxy/gate/permits"
 )
 
 // Admission decides which clients may publish and play. It runs before a stream is placed.
@@ -24,6 +26,16 @@ type Usage struct {
 	BytesIn  int64 // of media, from a publisher
 	BytesOut int64 // of media, to a player
 	Duration time.Duration
+}
+
+// Permit proves that the gate has let a client through.
+type Permit = permits.Permit
+
+// Admitted is what upstream has decided about the client of an edge with a token.
+type Admitted struct {
+	Grant  Grant
+	Show   string      // see [Permit.Show]
+	Hooked []lb.Stream // that its hooks have admitted the client to
 }
 
 // Grant says why a client was admitted.

@@ -94,8 +94,8 @@ type Follower interface {
 	// session waiting renews that time once, and a publisher then leaves it.
 	Recover(ctx context.Context, from lb.Origin, cause error) error
 
-	// ConfirmShow must precede each further connection to an origin. For the encoder of a guarded stream, it waits up to the
-	// place timeout to learn whether its show is still on air, and ends the session if not. After an error, do not connect.
+	// ConfirmShow must precede each further connection to an origin. It ends a session that has no ground to send or
+	// get what that origin has now. While a member is missing, that may take seconds. After an error, do not connect.
 	ConfirmShow(ctx context.Context) error
 
 	// DialOrigin connects to one target, without failover.

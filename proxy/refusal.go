@@ -29,7 +29,7 @@ var (
 	ErrRefused     = errors.New("refused by the origin")
 )
 
-// ErrUnknownShow is an [lb.ErrUndecided], with the same text, for a client that might get or feed the wrong guarded show.
+// ErrUnknownShow is an [lb.ErrUndecided], with the same text, from a peer that cannot reach a show or its keys.
 var ErrUnknownShow = fmt.Errorf("%w", lb.ErrUndecided)
 
 // ErrLoginNeeded is an origin's challenge to a client that has shown no password. Clients of RTSP always start that way,

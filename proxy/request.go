@@ -96,6 +96,9 @@ func (r Request) IsRelayed() bool {
 	return !r.Shared && !r.Kind.IsPolled() && !r.Kind.IsOwn()
 }
 
+// IsResumed reports whether another peer or process has admitted a client.
+func (r Request) IsResumed() bool { return r.Permit != nil && r.Kind != KindChannel }
+
 // NeedsSeat reports whether the session is a player that keeps a connection to its origin, as one of HLS does not.
 func (r Request) NeedsSeat() bool { return !r.Publish && !r.Shared && !r.Kind.IsPolled() }
 

@@ -142,13 +142,6 @@ func (l *Log) Await(ctx context.Context, index uint64) error {
 	}
 }
 
-// IsSilent reports whether the answer to a poll is overdue. Decisive fails only when a call has timed out.
-func (l *Log) IsSilent() bool {
-	last := l.contact.last.Load()
-
-	return last == nil || time.Since(*last) > l.config.PollInterval+time.Second/2
-}
-
 // Decisive returns nil if Redis is reachable and accepts writes, or else the reason.
 func (l *Log) Decisive() error {
 	if refusal := l.refusal.Load(); refusal != nil {

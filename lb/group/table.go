@@ -49,11 +49,10 @@ const (
 	HasToken  Name = "has-token"  // is the API token of a preview still valid?
 
 	// proxy/gate/show.
-	KnowsShows Name = "knows-shows" // hear of a show; any answer means that this peer's links name their show
 
 	// proxy/session/routing.
 	NextShow   Name = "next-show"    // check your viewers of a stream again; edges with a token answer it too
-	ShowsOnAir Name = "shows-on-air" // the shows of your encoders, and those that the log lacks
+	ShowsOnAir Name = "shows-on-air" // the latest shows of these streams, and which of them your encoders send
 	EndShow    Name = "end-show"     // disconnect the encoder of a stream
 
 	// proxy/admin, for a new edge.

@@ -46,6 +46,9 @@ func (g Grant) IsAuthenticated() bool {
 	return g.By != "" && g.By != ByDefault && g.By != ByRule && g.By != ByPublic
 }
 
+// HasExpired reports whether the credentials would no longer admit a new client.
+func (g Grant) HasExpired() bool { return !g.Until.IsZero() && time.Now().After(g.Until) }
+
 // IsKeyless reports whether the client was admitted without a key or signature. A hook's consent passes no lock.
 func (g Grant) IsKeyless() bool { return g.By == ByDefault || g.By == ByRule || g.By == ByHook }
 

@@ -15,6 +15,7 @@ import (
 
 	"srsx/proxy"
 	"srsx/proxy/edge"
+	"srsx/proxy/gate/permits"
 	"srsx/proxy/origin/kind"
 	"srsx/proxy/origin/mediamtx"
 )
@@ -46,7 +47,7 @@ func watchAll(t *testing.T, up *upstream, from edge.Source, dialect kind.Dialect
 	e := startBefore(t, up, from, dialect)
 	for _, req := range viewers {
 		req.Stream = cam
-		w, err := e.Watch(t.Context(), proxy.UnguardedPermit(), req)
+		w, err := e.Watch(t.Context(), permits.Unguarded(), req)
 		if err == nil {
 			t.Cleanup(w.Close)
 		}
@@ -119,7 +120,7 @@ func TestUpstreamChecksTheTokenOfALaterViewerAgain(t *testing.T) {
 			join := func() (newPulls int) {
 				_, before := up.count()
 
-				w, err := e.Watch(t.Context(), proxy.UnguardedPermit(), edge.Request{Stream: cam, Query: query})
+				w, err := e.Watch(t.Context(), permits.Unguarded(), edge.Request{Stream: cam, Query: query})
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -195,7 +196,7 @@ func TestGuestPlaysBehindASlowHook(t *testing.T) {
 			e := startBefore(t, up, hookedSource{source{up}, admits, delay}, kind.Dialect{})
 
 			for range tries {
-				w, err := e.Watch(t.Context(), proxy.UnguardedPermit(), edge.Request{Stream: cam, Query: "token=paid"})
+				w, err := e.Watch(t.Context(), permits.Unguarded(), edge.Request{Stream: cam, Query: "token=paid"})
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -220,7 +221,7 @@ func TestViewersOfAnOpenStreamShareAPullAfterARefusal(t *testing.T) {
 		e := startBefore(t, up, hookedSource{source: source{up}, admits: func(edge.Request) bool { return isPublished.Load() }}, kind.Dialect{})
 
 		for i := range 100 {
-			w, err := e.Watch(t.Context(), proxy.UnguardedPermit(), edge.Request{Stream: cam, Query: "t=" + strconv.Itoa(i)})
+			w, err := e.Watch(t.Context(), permits.Unguarded(), edge.Request{Stream: cam, Query: "t=" + strconv.Itoa(i)})
 			if err == nil {
 				t.Cleanup(w.Close)
 			}

@@ -12,6 +12,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/edge"
+	"srsx/proxy/gate/permits"
 )
 
 // gatherMetrics returns a collector's values by name and labels.
@@ -48,7 +49,7 @@ func TestMetricsCountPullsAndViewers(t *testing.T) {
 		up.refuse(errors.New("no such stream"))
 		other := edge.Request{Stream: lb.Stream{VHost: cam.VHost, App: cam.App, Name: "other"}}
 		for range 3 {
-			_, _ = e.Watch(t.Context(), proxy.UnguardedPermit(), other)
+			_, _ = e.Watch(t.Context(), permits.Unguarded(), other)
 		}
 		got := gatherMetrics(t, monitor)
 		for name, want := range map[string]float64{

@@ -11,6 +11,7 @@ import (
 
 	"srsx/proxy"
 	"srsx/proxy/edge"
+	"srsx/proxy/gate/permits"
 	"srsx/proxy/panics"
 	"srsx/test/kit/proxytest"
 	"srsx/test/kit/routertest"
@@ -124,7 +125,7 @@ func TestPanicEndsOnePull(t *testing.T) {
 
 			victim := cam
 			victim.Name = routertest.Victim
-			w, err := e.Watch(t.Context(), proxy.UnguardedPermit(), edge.Request{Stream: victim})
+			w, err := e.Watch(t.Context(), permits.Unguarded(), edge.Request{Stream: victim})
 			if err == nil {
 				_, err = w.Next(t.Context())
 			}

@@ -12,6 +12,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/edge"
+	"srsx/proxy/gate/permits"
 )
 
 var cam = lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "cam"}
@@ -43,7 +44,7 @@ func startBatchingEdge(t *testing.T, merge time.Duration) (*edge.Edge, *upstream
 
 func watch(t *testing.T, e *edge.Edge) *edge.Watcher {
 	t.Helper()
-	w, err := e.Watch(t.Context(), proxy.UnguardedPermit(), edge.Request{Stream: cam})
+	w, err := e.Watch(t.Context(), permits.Unguarded(), edge.Request{Stream: cam})
 	if err != nil {
 		t.Fatalf("Watch: %v", err)
 	}
@@ -70,7 +71,7 @@ func TestConcurrentViewersShareOnePull(t *testing.T) {
 		all.Add(1000)
 		for range 1000 {
 			viewers.Go(func() {
-				w, err := e.Watch(t.Context(), proxy.UnguardedPermit(), edge.Request{Stream: cam})
+				w, err := e.Watch(t.Context(), permits.Unguarded(), edge.Request{Stream: cam})
 				if err != nil {
 					t.Error(err)
 				}
@@ -141,7 +142,7 @@ func TestRefusalIsCachedForASecond(t *testing.T) {
 		e, up := startEdge(t)
 		up.refuse(refusal)
 		for range 100 {
-			if _, err := e.Watch(t.Context(), proxy.UnguardedPermit(), edge.Request{Stream: cam}); !errors.Is(err, refusal) {
+			if _, err := e.Watch(t.Context(), permits.Unguarded(), edge.Request{Stream: cam}); !errors.Is(err, refusal) {
 				t.Fatalf("Watch = %v; want upstream's refusal", err)
 			}
 		}
@@ -160,7 +161,7 @@ func TestCanceledViewerEndsPendingPull(t *testing.T) {
 		up.wait = true
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		if _, err := e.Watch(ctx, proxy.UnguardedPermit(), edge.Request{Stream: cam}); !errors.Is(err, context.DeadlineExceeded) {
+		if _, err := e.Watch(ctx, permits.Unguarded(), edge.Request{Stream: cam}); !errors.Is(err, context.DeadlineExceeded) {
 			t.Fatalf("Watch = %v; want the viewer's own end", err)
 		}
 		synctest.Wait()
@@ -387,7 +388,7 @@ func TestShutdownEndsPullsAndViewers(t *testing.T) {
 		if _, err := w.Next(t.Context()); !errors.Is(err, proxy.ErrShutdown) {
 			t.Errorf("Next = %v; want ErrShutdown", err)
 		}
-		if _, err := e.Watch(t.Context(), proxy.UnguardedPermit(), edge.Request{Stream: cam}); !errors.Is(err, proxy.ErrShutdown) {
+		if _, err := e.Watch(t.Context(), permits.Unguarded(), edge.Request{Stream: cam}); !errors.Is(err, proxy.ErrShutdown) {
 			t.Errorf("Watch = %v; want ErrShutdown", err)
 		}
 	})

@@ -9,6 +9,7 @@ import (
 
 	"srsx/proxy"
 	"srsx/proxy/gate/access"
+	"srsx/proxy/gate/permits"
 	"srsx/proxy/panics"
 	"srsx/proxy/session/follow"
 	"srsx/proxy/session/recovery"
@@ -60,7 +61,7 @@ func (p *pull[S]) fetch(ctx context.Context, mediaDue time.Time) (final bool, er
 	}
 
 	session, err := p.pulls.config.Opener.Open(ctx, proxy.Request{
-		Stream: p.req.Stream, Protocol: p.pulls.config.Protocol, Kind: proxy.KindPull, Client: p.req.payer, Permit: proxy.PullPermit(p.req.Stream),
+		Stream: p.req.Stream, Protocol: p.pulls.config.Protocol, Kind: proxy.KindPull, Client: p.req.payer, Permit: permits.Pull(p.req.Stream),
 		Written: p.req.written(), Movable: p.pulls.config.movable,
 	})
 	if err != nil {

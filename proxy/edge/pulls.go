@@ -194,7 +194,7 @@ func (p *Pulls[S]) Run(ctx context.Context) error {
 func (p *Pulls[S]) Join(ctx context.Context, permit *proxy.Permit, req Request, enter func(S) (leave func(), err error)) (*Subscription[S], error) {
 	const maxPage = 1024
 
-	permit.RequireViewer()
+	permit.RequireViewer(req.Stream)
 
 	req.Upstream = cmp.Or(req.Upstream, req.Stream)
 	req.Page, _, _ = strings.Cut(req.Page[:min(len(req.Page), maxPage)], "?") // parameters may hold tokens

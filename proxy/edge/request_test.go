@@ -9,6 +9,7 @@ import (
 
 	"srsx/proxy"
 	"srsx/proxy/edge"
+	"srsx/proxy/gate/permits"
 )
 
 func TestCloseBeforeMediaIsARefusal(t *testing.T) {
@@ -23,7 +24,7 @@ func TestCloseBeforeMediaIsARefusal(t *testing.T) {
 			}()
 			began := time.Now()
 			for range 3 { // the later viewers get the cached refusal
-				w, err := e.Watch(t.Context(), proxy.UnguardedPermit(), edge.Request{Stream: cam})
+				w, err := e.Watch(t.Context(), permits.Unguarded(), edge.Request{Stream: cam})
 				if err == nil && hook > time.Second {
 					_, err = w.Next(t.Context())
 					w.Close()
@@ -51,7 +52,7 @@ func TestUnlistedVHostsAreKeptApartAndBounded(t *testing.T) {
 		const cached = 16
 		up.alive = true
 		for n := range cached + 2 {
-			w, err := e.Watch(t.Context(), proxy.UnguardedPermit(), onVHost(n))
+			w, err := e.Watch(t.Context(), permits.Unguarded(), onVHost(n))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -77,7 +78,7 @@ func TestEitherReadingPlays(t *testing.T) {
 				up.feeds[published].send(0, 5, 0)
 			})
 			for range 2 {
-				w, err := e.WatchEither(t.Context(), proxy.UnguardedPermit(), onVHost(0), onVHost(1))
+				w, err := e.WatchEither(t.Context(), permits.Unguarded(), onVHost(0), onVHost(1))
 				if err != nil || len(frames(t, w)) != 5 {
 					t.Fatalf("reading %d does not play: %v", published, err)
 				}

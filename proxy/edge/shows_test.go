@@ -8,6 +8,7 @@ import (
 
 	"srsx/proxy"
 	"srsx/proxy/edge"
+	"srsx/test/kit/routertest"
 )
 
 // showFromNow returns the text of a show that begins now.
@@ -16,7 +17,7 @@ func showFromNow() string { return fmt.Sprintf("ab.%x", 1<<48+time.Now().UnixMil
 func watchShow(t *testing.T, e *edge.Edge, show string) *edge.Watcher {
 	t.Helper()
 
-	w, err := e.Watch(t.Context(), proxy.IssuePermit(proxy.Grant{Stream: cam}, false, show), edge.Request{Stream: cam})
+	w, err := e.Watch(t.Context(), routertest.Permit(cam, show), edge.Request{Stream: cam})
 	if err != nil {
 		t.Fatalf("Watch: %v", err)
 	}
@@ -80,7 +81,7 @@ func TestRefusalBetweenTwoShowsDoesNotHoldForTheNext(t *testing.T) {
 		e, up := startEdge(t)
 		up.refuse(proxy.ErrNextShow)
 
-		_, err := e.Watch(t.Context(), proxy.IssuePermit(proxy.Grant{Stream: cam}, false, ".over"), edge.Request{Stream: cam})
+		_, err := e.Watch(t.Context(), routertest.Permit(cam, ".over"), edge.Request{Stream: cam})
 		if err == nil {
 			t.Fatal("the early viewer is not refused")
 		}

@@ -10,6 +10,7 @@ import (
 
 	"srsx/proxy"
 	"srsx/proxy/edge"
+	"srsx/proxy/gate/permits"
 )
 
 // readFrames returns the numbers of the frames up to the next error.
@@ -29,7 +30,7 @@ func readFrames(s *edge.Solo) ([]int, error) {
 func TestSoloContinuesInAnotherSession(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		up := &upstream{ends: make(map[string]int), cached: 10}
-		s, err := edge.OpenSolo(t.Context(), proxy.UnguardedPermit(), edge.Config{Opener: up, Source: source{up}}, edge.Request{Stream: cam})
+		s, err := edge.OpenSolo(t.Context(), permits.Unguarded(), edge.Config{Opener: up, Source: source{up}}, edge.Request{Stream: cam})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -53,7 +54,7 @@ func TestSoloThatFailsToOpenLeavesNoSession(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()
 
-			_, err := edge.OpenSolo(ctx, proxy.UnguardedPermit(), edge.Config{Opener: up, Source: source{up}}, edge.Request{Stream: cam})
+			_, err := edge.OpenSolo(ctx, permits.Unguarded(), edge.Config{Opener: up, Source: source{up}}, edge.Request{Stream: cam})
 			if !errors.Is(err, want) || up.endings("") != 1 {
 				t.Errorf("OpenSolo = %v, and %d sessions have ended; want %v and 1", err, up.endings(""), want)
 			}

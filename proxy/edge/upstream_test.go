@@ -10,6 +10,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/edge"
+	"srsx/proxy/gate/permits"
 	"srsx/proxy/meter"
 )
 
@@ -42,7 +43,7 @@ type session struct {
 }
 
 func (s session) Context() context.Context { return s.ctx }
-func (session) Permit() *proxy.Permit      { return proxy.UnguardedPermit() }
+func (session) Permit() *proxy.Permit      { return permits.Unguarded() }
 func (session) Meter() *meter.Session      { return &meter.Session{} }
 
 func (s session) Count(int64, int64) {}

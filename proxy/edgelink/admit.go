@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"time"
 
-	"srsx/lb"
 	"srsx/proxy"
 )
 
@@ -18,9 +17,9 @@ type sharedVerdict struct {
 	until   time.Time
 }
 
-// Admit asks upstream about a client. If the session starts, the caller must pass hooked to [Client.Left] at
+// Admit asks upstream about a client. If the session starts, the caller must pass Hooked to [Client.Left] at
 // its end. Without an answer, the error wraps [proxy.ErrNoDecision].
-func (c *Client) Admit(ctx context.Context, id uint64, r proxy.Request) (permit *proxy.Permit, hooked []lb.Stream, err error) {
+func (c *Client) Admit(ctx context.Context, id uint64, r proxy.Request) (proxy.Admitted, error) {
 	q := admitQuestion{wholeAdmission, subjectOf(&r), visitorOf(&r)}
 	q.Visitor.ID = id
 	q.Visitor.Players = c.departures.playersOf(r.Stream)
@@ -30,14 +29,14 @@ func (c *Client) Admit(ctx context.Context, id uint64, r proxy.Request) (permit 
 
 	v, err := c.decide(ctx, &q)
 	if err != nil {
-		return nil, nil, err
+		return proxy.Admitted{}, err
 	}
 
 	if len(v.Hooked) > 0 {
 		c.departures.expect(r.Stream)
 	}
 
-	return proxy.IssuePermit(v.Grant, r.Publish, v.Show), v.Hooked, nil
+	return proxy.Admitted{Grant: v.Grant, Show: v.Show, Hooked: v.Hooked}, nil
 }
 
 // Explain returns the grant that upstream's rules would give a client. It calls no hook.

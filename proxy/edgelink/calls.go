@@ -86,6 +86,7 @@ type syncQuestion struct {
 
 	Watched []lb.Stream `json:"watched,omitempty"` // by HLS
 	Keyless []lb.Stream `json:"keyless,omitempty"` // by viewers without a key
+	Guarded []lb.Stream `json:"guarded,omitempty"` // by any viewer
 	Grants  []revocable `json:"grants,omitempty"`
 	// Signed has the viewers with signed addresses by stream, so that they can reconnect. nil: as before.
 	Signed map[string][]netip.Addr `json:"signed,omitzero"`
@@ -97,6 +98,7 @@ type syncAnswer struct {
 	Revoked []revocable         `json:"revoked,omitempty"`
 	// Cutoffs has the index of each locked stream in Keyless, with the time of the answer.
 	Cutoffs map[int]time.Time `json:"cutoffs,omitempty"`
+	InDoubt []lb.Stream       `json:"in_doubt,omitempty"` // of Guarded
 	// Recheck means that grants of earlier questions may have ended.
 	Recheck bool `json:"recheck,omitempty"`
 }

@@ -36,6 +36,7 @@ type Config struct {
 	Dial      func(ctx context.Context, endpoint string) (net.Conn, error)
 	Sessions  func() *sessions.Table
 	Lagging   func() []lb.Stream // have viewers that are behind
+	Guarded   func() []lb.Stream // have viewers that need permission
 	SetVHosts func(names []string)
 	OnLocked  func(streams map[lb.Stream]bool) // ends their viewers that have no key; it may ask upstream
 	Group     *group.Group                     // of the edge alone; it answers the questions about sessions
@@ -48,6 +49,7 @@ type Client struct {
 	config     Config
 	status     atomic.Pointer[status]
 	known      atomic.Pointer[knownTerms]
+	inDoubt    atomic.Pointer[map[lb.Stream]bool] // nil before the first answer
 	isReplaced atomic.Bool
 	asking     *semaphore.Weighted
 	departures departures

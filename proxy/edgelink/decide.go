@@ -44,14 +44,15 @@ func (l *link) decide(ctx context.Context, q *admitQuestion) (v verdict, err err
 	case q.Step == playlistLink:
 		v.Grant, err = c.Guard.GrantLink(r) //nolint:contextcheck // it waits a second at most
 	case q.Step == wholeAdmission && !r.Publish:
-		var permit *proxy.Permit
-		permit, v.Hooked, err = c.Gate.AdmitAtEdge(ctx, q.Visitor.ID, r)
+		var admitted proxy.Admitted
+		admitted, err = c.Gate.AdmitAtEdge(ctx, q.Visitor.ID, r)
 		if err != nil {
 			return v, err
 		}
 
-		v.Grant = permit.Grant()
-		v.Show = permit.Show()
+		v.Grant = admitted.Grant
+		v.Show = admitted.Show
+		v.Hooked = admitted.Hooked
 	default:
 		v.Grant, _, err = c.Gate.ExplainAccess(r)
 	}

@@ -107,13 +107,15 @@ func (u *upstream) LeaveAtEdge(uint64, proxy.Request, []lb.Stream, proxy.Usage) 
 
 func (*upstream) IsLocked(lb.Stream) bool { return false }
 
-func (u *upstream) AdmitAtEdge(_ context.Context, _ uint64, r proxy.Request) (*proxy.Permit, []lb.Stream, error) {
+func (*upstream) IsInDoubt(lb.Stream) bool { return false }
+
+func (u *upstream) AdmitAtEdge(_ context.Context, _ uint64, r proxy.Request) (proxy.Admitted, error) {
 	u.asked.Add(1)
 	u.peak.Store(max(u.peak.Load(), u.deciding.Add(1)))
 	defer u.deciding.Add(-1)
 	time.Sleep(10 * time.Millisecond)
 
-	return proxy.IssuePermit(u.grant, false, ""), []lb.Stream{r.Stream}, nil
+	return proxy.Admitted{Grant: u.grant, Hooked: []lb.Stream{r.Stream}}, nil
 }
 
 // line loses what an edge sends while its upstream is silent.
@@ -148,7 +150,7 @@ func startEdge(t *testing.T, token string, own *group.Group, upstreams ...*upstr
 	c := NewClient(Config{
 		ID: "1", Name: own.Self().Name, Token: token, Group: own, Log: slog.New(slog.DiscardHandler),
 		Upstreams: func() []lb.OriginStatus { return origins }, Sessions: func() *sessions.Table { return table },
-		Lagging: func() []lb.Stream { return nil }, SetVHosts: func([]string) {},
+		Guarded: func() []lb.Stream { return nil }, Lagging: func() []lb.Stream { return nil }, SetVHosts: func([]string) {},
 		Dial: func(_ context.Context, endpoint string) (net.Conn, error) {
 			near, far := net.Pipe()
 			byEndpoint[endpoint].conns <- far
@@ -288,7 +290,7 @@ func TestEdgeFailsOverAndThenClosed(t *testing.T) {
 
 		second.isSilent.Store(true)
 		time.Sleep(2 * playlistFor)
-		_, _, err = c.Admit(t.Context(), 2, viewer())
+		_, err = c.Admit(t.Context(), 2, viewer())
 		if !errors.Is(err, proxy.ErrNoDecision) || c.Ready(true) == nil {
 			t.Errorf("without upstream, a new viewer gets %v", err)
 		}
@@ -412,7 +414,7 @@ func TestEdgeIsConfinedToItsNameAndItsCalls(t *testing.T) {
 			t.Error("the edge has reported the end of a publisher")
 		}
 
-		_, _, err = c.Admit(t.Context(), 1, viewer())
+		_, err = c.Admit(t.Context(), 1, viewer())
 		if err == nil {
 			t.Error("a verdict without a grant admits")
 		}

@@ -24,14 +24,16 @@ import (
 	"srsx/proxy/inet"
 )
 
-// Gate decides on the clients of edges. The router implements it.
+// Gate decides on the clients of edges. Package gate implements it.
 type Gate interface {
 	Guards(publish bool) bool
-	AdmitAtEdge(ctx context.Context, id uint64, r proxy.Request) (permit *proxy.Permit, hooked []lb.Stream, err error)
+	AdmitAtEdge(ctx context.Context, id uint64, r proxy.Request) (proxy.Admitted, error)
 	LeaveAtEdge(id uint64, r proxy.Request, hooked []lb.Stream, used proxy.Usage)
 	ExplainAccess(r proxy.Request) (grant proxy.Grant, hooksDecide bool, err error)
 	// IsLocked reports whether the viewers of a stream need a key.
 	IsLocked(stream lb.Stream) bool
+	// IsInDoubt reports whether a stream may have a show that this peer has not heard of. It must be fast.
+	IsInDoubt(stream lb.Stream) bool
 }
 
 // HubConfig configures a [Hub]. All fields are required.

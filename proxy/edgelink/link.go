@@ -137,6 +137,12 @@ func (l *link) sync(q syncQuestion) syncAnswer {
 		}
 	}
 
+	for _, stream := range firstOf(q.Guarded, maxRemembered) {
+		if l.hub.config.Gate.IsInDoubt(stream) {
+			a.InDoubt = append(a.InDoubt, stream)
+		}
+	}
+
 	return a
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/gate/permits"
 )
 
 // A [proxy.Request] travels in two parts. They have no field that would spare a publisher a check, such as the ID of
@@ -90,7 +91,7 @@ func requestOf(s *subject, v *visitor) (proxy.Request, error) {
 		Repeats: v.Repeats, Continues: v.Continues && !s.Publish,
 	}
 	if s.Linked && s.Kind.IsPolled() {
-		r.Permit = proxy.LinkPermit(s.Stream)
+		r.Permit = permits.Link(s.Stream)
 	}
 	if s.Unclear != "" {
 		r.Unclear = proxy.Refusal{Status: http.StatusForbidden, Reason: printable(s.Unclear, maxText)}

@@ -45,6 +45,7 @@ func (s *syncer) sync(ctx context.Context) error {
 	s.noteChecked(&q, &a)
 	c.endRevoked(a.Revoked)
 	c.endKeyless(&q, &a)
+	c.noteDoubts(a.InDoubt)
 
 	return nil
 }
@@ -67,6 +68,7 @@ func (s *syncer) question() syncQuestion {
 	}
 	q.Grants = firstOf(slices.Collect(maps.Keys(grants)), maxRemembered)
 	q.Keyless = firstOf(table.KeylessStreams(), maxRemembered)
+	q.Guarded = firstOf(c.config.Guarded(), maxRemembered)
 	q.Watched = slices.Collect(maps.Keys(watched))
 
 	const renewals = 8 // twice as often as upstream renews the visits
@@ -130,6 +132,23 @@ func (c *Client) endKeyless(q *syncQuestion, a *syncAnswer) {
 	if len(locked) > 0 {
 		c.config.OnLocked(locked)
 	}
+}
+
+func (c *Client) noteDoubts(streams []lb.Stream) {
+	inDoubt := make(map[lb.Stream]bool)
+	for _, stream := range streams {
+		inDoubt[stream] = true
+	}
+
+	c.inDoubt.Store(&inDoubt)
+}
+
+// IsInDoubt reports whether upstream has last said that it cannot tell which show of a stream is on air. Without a
+// link, there is no doubt: upstream ends the pull at the next show, and could not check a viewer either.
+func (c *Client) IsInDoubt(stream lb.Stream) bool {
+	inDoubt := c.inDoubt.Load()
+
+	return inDoubt != nil && (*inDoubt)[stream] && c.Err() == nil
 }
 
 func (c *Client) sendLags(ctx context.Context) error {

@@ -15,6 +15,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/edge"
+	"srsx/proxy/gate/permits"
 	"srsx/proxy/inet"
 )
 
@@ -100,7 +101,7 @@ func TestSilentAddressOfANameDoesNotUseUpTheTime(t *testing.T) {
 
 	endpoint := "origin.test.:" + port
 	source := Source{Origins: fixedFleet{}}
-	pull, err := source.dial(ctx, proxy.ProbePermit(), lb.Origin{Endpoints: lb.Endpoints{SRT: []string{endpoint}}}, edge.Request{})
+	pull, err := source.dial(ctx, permits.Probe(), lb.Origin{Endpoints: lb.Endpoints{SRT: []string{endpoint}}}, edge.Request{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -134,7 +135,7 @@ func TestPullLeavesASilentOriginEarlyIfThereIsAnother(t *testing.T) {
 	other := lb.Origin{ID: "other", State: lb.Up, Weight: 1, Endpoints: endpoints}
 	fleet := fixedFleet{{Origin: silent}, {Origin: other}}
 
-	_, err := Source{Origins: fleet}.dial(t.Context(), proxy.ProbePermit(), silent, edge.Request{})
+	_, err := Source{Origins: fleet}.dial(t.Context(), permits.Probe(), silent, edge.Request{})
 
 	// Unlike the clock, the retransmissions stop while the machine stalls.
 	waited := time.Duration(ignored.Load()) * resendInterval
@@ -143,7 +144,7 @@ func TestPullLeavesASilentOriginEarlyIfThereIsAnother(t *testing.T) {
 	}
 
 	began := time.Now()
-	_, err = Source{Origins: fleet[:1]}.dial(t.Context(), proxy.ProbePermit(), silent, edge.Request{})
+	_, err = Source{Origins: fleet[:1]}.dial(t.Context(), permits.Probe(), silent, edge.Request{})
 
 	waited = time.Since(began)
 	if waited < connectTimeout {

@@ -14,7 +14,7 @@ import (
 
 	gosrt "github.com/datarhei/gosrt"
 
-	"srsx/proxy"
+	"srsx/proxy/gate/permits"
 	"srsx/proxy/inet"
 	"srsx/proxy/srt/wire"
 )
@@ -171,7 +171,7 @@ func TestPullRepeatsLostHandshakesAndRequestsLostMedia(t *testing.T) {
 
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	pull, err := dialPull(ctx, proxy.ProbePermit(), startLossyLine(t, inet.AddrPortOf(listener.Addr())), "live/cam", connectTimeout)
+	pull, err := dialPull(ctx, permits.Probe(), startLossyLine(t, inet.AddrPortOf(listener.Addr())), "live/cam", connectTimeout)
 	if err != nil {
 		t.Fatal(err)
 	}

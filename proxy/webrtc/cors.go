@@ -9,6 +9,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/gate/permits"
 	"srsx/proxy/transport/cors"
 )
 
@@ -73,7 +74,7 @@ func (s *Server) askPolicy(r *http.Request) corsPolicy {
 	}}
 	origin := origins[at].Origin
 	path := fill(cmp.Or(s.config.PathsOf(origin).WHEP, "/rtc/v1/whep/"), lb.DefaultVHost, lb.Stream{App: "live", Name: "livestream"})
-	resp, err := s.forward(ctx, proxy.ProbePermit(), ask, origin, path, "", nil)
+	resp, err := s.forward(ctx, permits.Probe(), ask, origin, path, "", nil)
 	if err != nil {
 		s.config.Log.DebugContext(ctx, "preflight at origin failed", "origin", origin.ID, "err", proxy.ReasonText(err))
 		return corsPolicy{}

@@ -9,6 +9,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/gate/permits"
 	"srsx/proxy/inet/urltext"
 	"srsx/proxy/webrtc/relay"
 	"srsx/proxy/webrtc/sdp"
@@ -83,7 +84,7 @@ func lacksMethod(resp *response, err error) bool {
 func (s *Server) forwardResource(w http.ResponseWriter, r *http.Request, res resource, origin lb.Origin, body []byte) error {
 	target, _ := splitHint(r.URL)
 	path, query, _ := strings.Cut(target, "?")
-	permit := proxy.ResumedPermit(proxy.Grant{Stream: res.stream}, res.publish) // a peer has signed the address
+	permit := permits.Resumed(proxy.Grant{Stream: res.stream}, res.publish) // a peer has signed the address
 	resp, err := s.forward(r.Context(), permit, r, origin, path, query, sdp.WithoutAddresses(body))
 	switch {
 	case r.Method == http.MethodPatch && lacksMethod(resp, err):

@@ -261,5 +261,11 @@ func (o *offer) ticket(credentials sdp.Credentials, origin lb.Origin) relay.Tick
 	t.Viewer = o.viewer
 	t.FromPeer = o.isFromPeer()
 	t.WhyRelayed = o.whyRelayed
+
+	if !o.publish {
+		t.Query = o.target.Query
+		t.Bearer = bearerOf(o.request)
+	}
+
 	return t
 }

@@ -13,6 +13,7 @@ import (
 	"srsx/lb"
 	"srsx/lb/jobs"
 	"srsx/proxy"
+	"srsx/proxy/gate/permits"
 	"srsx/proxy/panics"
 	"srsx/proxy/session/follow"
 	"srsx/proxy/webrtc/ingest"
@@ -148,6 +149,6 @@ func (c originCaller) Delete(origin lb.Origin, resource string) {
 		r := c.offer.request.Clone(context.Background())
 		r.Method = http.MethodDelete
 		path, query, _ := strings.Cut(resource, "?")
-		_, _ = c.server.forward(r.Context(), proxy.ProbePermit(), r, origin, path, query, nil) // close_notify has told it too
+		_, _ = c.server.forward(r.Context(), permits.Probe(), r, origin, path, query, nil) // close_notify has told it too
 	}()
 }

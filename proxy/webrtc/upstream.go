@@ -18,6 +18,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/gate/identify"
+	"srsx/proxy/gate/permits"
 	"srsx/proxy/inet"
 	"srsx/proxy/origin/fingerprint"
 	"srsx/proxy/origin/kind"
@@ -245,7 +246,7 @@ func (s *Server) deleteResource(at, authorization string, stream lb.Stream) {
 		if authorization != "" {
 			out.Header.Set("Authorization", authorization)
 		}
-		_, err = s.exchange(proxy.ProbePermit(), out)
+		_, err = s.exchange(permits.Probe(), out)
 	}
 	if err != nil {
 		s.config.Log.InfoContext(ctx, "deleting session at origin failed", "stream", stream, "err", err)

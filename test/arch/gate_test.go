@@ -6,25 +6,28 @@ import (
 	"go/types"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 )
 
-// permitMakers lists the files or folders that may call each constructor of a permit.
+// permitsPackage has the permits that need no check. The compiler leaves all others to the gate.
+const permitsPackage = module + "/proxy/gate/permits"
+
+// permitMakers lists the files or folders that may ask for each of them.
 var permitMakers = map[string][]string{
-	"proxy.IssuePermit":     {"proxy/session/routing", "proxy/edgelink/admit.go"}, // the gate, and the verdict of upstream's
-	"proxy.UnguardedPermit": {"proxy/session/routing/guards.go", "proxy/http/hls/admit/gate.go"},
-	"proxy.PullPermit":      {"proxy/edge/puller.go", "proxy/http/hls/admit/pull.go", "proxy/http/hls/admit/gate.go"},
-	"proxy.ChannelPermit":   {"proxy/channel/play.go", "cmd/srsx/agent/channelmedia/media.go"},
-	"proxy.ResumedPermit":   {"proxy/webrtc/relay/grant.go", "proxy/webrtc/resource.go"},
-	"proxy.LinkPermit": {
-		"proxy/http/hls/admit", "proxy/http/hls/request.go", "proxy/http/hls/static.go", "proxy/session/routing/admit.go", "proxy/edgelink/request.go",
+	"Unguarded": {"proxy/gate/guards.go", "proxy/http/hls/admit/gate.go"},
+	"Pull":      {"proxy/edge/puller.go", "proxy/http/hls/admit/pull.go", "proxy/http/hls/admit/gate.go"},
+	"Channel":   {"proxy/channel/play.go", "cmd/srsx/agent/channelmedia/media.go"},
+	"Resumed":   {"proxy/webrtc/relay/grant.go", "proxy/webrtc/resource.go"},
+	"Link": {
+		"proxy/http/hls/admit", "proxy/http/hls/request.go", "proxy/http/hls/static.go", "proxy/gate/admit.go", "proxy/edgelink/request.go",
 	},
-	"proxy.ProbePermit": {
+	"Probe": {
 		"proxy/transport/http1/client.go", "proxy/transport/http1/cors.go", "proxy/http/hls/fetch/reader.go",
 		"proxy/webrtc/cors.go", "proxy/webrtc/upstream.go", "proxy/webrtc/terminate.go",
 	},
-	"proxy.Permit": {"proxy/session/sessions/entry.go"}, // as a literal or by new; this file only has an atomic pointer
+	"Permit": {"proxy/admission.go"}, // the type
 }
 
 // wayOut matches what opens a connection, sends a request or reads a file.
@@ -54,6 +57,12 @@ func gateFaults(name string, parsed *ast.File) (faults []string) {
 		return slices.ContainsFunc(places, func(place string) bool { return within(name, place) })
 	}
 
+	for _, spec := range parsed.Imports {
+		if spec.Name != nil && spec.Path.Value == strconv.Quote(permitsPackage) {
+			faults = append(faults, name+" imports the permits under another name")
+		}
+	}
+
 	for _, decl := range parsed.Decls {
 		needsNoCheck := !within(name, "proxy") || isIn(servesNoClient)
 		if function, ok := decl.(*ast.FuncDecl); ok {
@@ -64,7 +73,7 @@ func gateFaults(name string, parsed *ast.File) (faults []string) {
 
 		ast.Inspect(decl, func(node ast.Node) bool {
 			used := usedBy(node)
-			if makers, isMaker := permitMakers[used]; isMaker && !isIn(makers) {
+			if maker, isMaker := strings.CutPrefix(used, "permits."); isMaker && !isIn(permitMakers[strings.Split(maker, "(")[0]]) {
 				faults = append(faults, name+" makes a permit by "+used+"; get one from the gate")
 			}
 
@@ -74,7 +83,7 @@ func gateFaults(name string, parsed *ast.File) (faults []string) {
 				faults = append(faults, name+" uses "+used+" in a function that takes no permit and no session")
 			}
 
-			return used != "*proxy.Permit"
+			return true
 		})
 	}
 
@@ -87,8 +96,6 @@ func usedBy(node ast.Node) string {
 	case *ast.CallExpr:
 		return types.ExprString(node.Fun)
 	case *ast.SelectorExpr:
-		return types.ExprString(node)
-	case *ast.StarExpr:
 		return types.ExprString(node)
 	default:
 		return ""
@@ -108,9 +115,10 @@ func TestWaysAroundTheGateAreFound(t *testing.T) {
 		"func f() { net.Dial(n, a) }":                true,
 		"func f() { s.transport.RoundTrip(r) }":      true,
 		"func f() { fs.ReadFile(files, n) }":         true,
-		"var p = proxy.PullPermit(s)":                true,
-		"var p = &proxy.Permit{}":                    true,
-		"var p = new(proxy.Permit)":                  true,
+		"var p = permits.Pull(s)":                    true,
+		"var f = permits.Link":                       true,
+		`import p "srsx/proxy/gate/permits"`:         true,
+		`import . "srsx/proxy/gate/permits"`:         true,
 		"func f(p *proxy.Permit) { net.Dial(n, a) }": false,
 		"func f(s proxy.Session) { s.Dial(ctx) }":    false,
 	} {

@@ -25,7 +25,9 @@ var proxyOrder = []folder{
 	{"media", nil},
 	{"meter", []string{"panics", "inet", "media"}},
 	{"apiview", nil},
-	{contract, []string{"meter", "lru", "apiview"}},
+	{"gate/internal", []string{"apiview"}},
+	{"gate/permits", []string{"gate/internal"}},
+	{contract, []string{"meter", "lru", "gate/permits"}},
 	{"ratelimit", []string{contract}},
 	{"tracing", []string{contract}},
 	{"transport", []string{"ratelimit", "tracing"}},
@@ -37,7 +39,8 @@ var proxyOrder = []folder{
 	{"gate/owner", []string{"gate/identify"}},
 	{"gate/hook", []string{"gate/show"}},
 	{"gate/access", []string{"gate/hook", "gate/streamkey", "gate/owner"}},
-	{"session/routing", []string{"gate/access"}}, // its users know it as a proxy.Opener
+	{"gate", []string{"gate/access"}},     // no protocol can make one
+	{"session/routing", []string{"gate"}}, // its users know it as a proxy.Opener
 	{"edge", []string{"gate/access"}},
 	{"channel/channelview", []string{contract}},
 	{"channel", []string{"edge", "channel/channelview"}},

@@ -22,6 +22,7 @@ func (a *agent) newGuard() *access.Guard {
 	peers.PreviewKey = backend.SigningKey(a.backend.Fleet, previews, backend.DeriveKey(a.localKey, previews))
 	peers.PullQuery = a.config.UpstreamQuery
 	peers.ShowBegan = func(stream lb.Stream) time.Time { return a.shows.Latest(stream).Began }
+	peers.HooksDecide = func() bool { return a.hooks.Decides(false) }
 	if a.link != nil {
 		peers.Upstream = a.link
 		peers.StreamKeys = peers.StreamKeys.WithUpstream(a.link)

@@ -255,7 +255,7 @@ func (a *agent) openRouter(tracer trace.Tracer) {
 	a.origins = &origins.Static{Keeper: a.static, Configs: a.configs}
 
 	a.vhosts, _ = identify.NewVHosts(c.VHosts...) // validated
-	a.vhosts = a.vhosts.WithDialects(a.kinds).WithGuard(func() bool { return a.router.GuardsAny() })
+	a.vhosts = a.vhosts.WithDialects(a.kinds).WithGuard(func() bool { return a.router.Gate.GuardsAny() })
 	a.policy = admission.NewPolicy(a.guard, a.hooks, a.vhosts, a.configs)
 	if !c.Role.IsEdge() || c.Clustered() {
 		a.shows = a.newShows()
@@ -273,8 +273,7 @@ func (a *agent) openRouter(tracer trace.Tracer) {
 		PublisherGrace: c.PublisherGrace, CheckInterval: time.Second, PullsViaPeers: a.pullsViaPeers(), WaitsForUpstream: a.config.Role.IsEdge(),
 		Channels: a.channels, IsChannel: a.channels.IsChannel, Uplink: &a.uplink, Upstream: a.upstreamGate(), LinksTo: a.linksTo, Remote: a.remoteShows(),
 		EvictElsewhere: a.evictElsewhere, BeforeDial: a.kinds.BeforeDial, ConfirmAddress: a.static.Confirm,
-		DropOrphan: a.dropOrphan, ServesAlone: c.ServeAlone, PublishersAt: a.publishersAt(), HasMediaAt: a.hasMediaAt,
-		IsLogSilent: a.isLogSilent,
+		DropOrphan: a.dropOrphan, ServesAlone: c.ServeAlone, PublishersAt: a.publishersAt(),
 	})
 
 	a.adviser = advice.New(a.kinds, currentBalancer{a.balancer, a.router})

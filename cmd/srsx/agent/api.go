@@ -29,7 +29,7 @@ import (
 func (a *agent) newAdmin() *admin.Server {
 	checker := a.newChecker()
 	rules := admission.Explainer{
-		Guard: a.guard, Policy: a.policy, Router: a.router, VHosts: a.vhosts, Placements: a.balancer, SRT: a.srtDefaults(),
+		Guard: a.guard, Policy: a.policy, Gate: a.router.Gate, VHosts: a.vhosts, Placements: a.balancer, SRT: a.srtDefaults(),
 		HTTP: func() *httpstream.Server { return a.http },
 	}
 	console := a.site.Console(func() *admin.Server { return a.admin })

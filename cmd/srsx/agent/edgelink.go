@@ -11,9 +11,9 @@ import (
 	"srsx/proxy/admin"
 	"srsx/proxy/admin/peers"
 	"srsx/proxy/edgelink"
+	"srsx/proxy/gate"
 	"srsx/proxy/gate/show"
 	peerkind "srsx/proxy/origin/peer"
-	"srsx/proxy/session/routing"
 	"srsx/proxy/session/sessions"
 	"srsx/proxy/transport/uplink"
 )
@@ -33,7 +33,8 @@ func (a *agent) newLink() *edgelink.Client {
 		Suspect:   func(id lb.OriginID, cause error) { a.router.Balancer().Suspect(id, cause) },
 		Sessions:  func() *sessions.Table { return a.router.Table },
 		Lagging:   func() []lb.Stream { return a.admin.Monitor().Lagging() },
-		OnLocked:  func(streams map[lb.Stream]bool) { a.router.ApplyUpstreamLocks(streams) },
+		Guarded:   func() []lb.Stream { return a.router.Gate.GuardedStreams() },
+		OnLocked:  func(streams map[lb.Stream]bool) { a.router.Gate.ApplyUpstreamLocks(streams) },
 		SetVHosts: func(names []string) { a.policy.AdoptVHosts(names) },
 	})
 }
@@ -50,7 +51,7 @@ func (a *agent) probe(ctx context.Context, o lb.Origin) error {
 }
 
 // upstreamGate returns a nil interface without a token.
-func (a *agent) upstreamGate() routing.Upstream {
+func (a *agent) upstreamGate() gate.Upstream {
 	if a.link == nil {
 		return nil
 	}
@@ -62,7 +63,7 @@ func (a *agent) newHub() *edgelink.Hub {
 	admin.OfferUpstream(a.peers, func() admin.Upstream { return a.site.AsUpstream(a.address) })
 
 	return edgelink.NewHub(edgelink.HubConfig{
-		Gate: a.router, Guard: a.guard, Hooks: a.hooks, VHosts: a.vhosts, Audience: a.router.Audience, Held: a.configs.Held,
+		Gate: a.router.Gate, Guard: a.guard, Hooks: a.hooks, VHosts: a.vhosts, Audience: a.router.Gate.Audience, Held: a.configs.Held,
 		Alert: func(ctx context.Context, streams []lb.Stream) { a.admin.Monitor().Alert(ctx, streams) },
 		Group: a.peers, Metrics: a.registry, Log: a.log, Locator: a.site.Locator, Trusted: a.config.TrustedBy("api"),
 		WayKey: func(token string) [32]byte { return a.site.ClusterKey().ForEdge(token) },

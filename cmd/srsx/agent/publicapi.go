@@ -30,7 +30,7 @@ func (a *agent) newPublicAPI() *publicAPI {
 
 	if a.config.OriginPages {
 		api.pages = pages.New(pages.Config{
-			Origins: a.balancer, Profiles: a.kinds, Gate: a.router, Log: a.log, VHosts: a.vhosts.With(a.balancer),
+			Origins: a.balancer, Profiles: a.kinds, Gate: a.router.Gate, Log: a.log, VHosts: a.vhosts.With(a.balancer),
 			Trusted: a.config.TrustedBy("http"), Uplink: &a.uplink, WithoutSecrets: a.guard.Keys().Remove,
 		})
 	}

@@ -64,7 +64,7 @@ func (a *agent) setLimits(limits, own config.Limits) {
 	a.admin.SetLimits(limits.State())
 	clients := limits.Clients()
 	clients.Exempt = a.isProxyOrPeer
-	a.router.SetLimits(clients)
+	a.router.Gate.SetLimits(clients)
 	a.listeners.SetLimits(limits, own)
 }
 

@@ -3,32 +3,25 @@ package agent
 import (
 	"context"
 	"errors"
-	"os"
+	"time"
 
-	"srsx/cmd/srsx/agent/identity"
 	"srsx/lb"
 	"srsx/proxy/gate/show"
 	"srsx/proxy/origin/kind"
-	"srsx/proxy/session/routing"
 	"srsx/proxy/transport/freeze"
 )
 
 var errUnknownKind = errors.New("the kind of the origin is not known")
 
 func (a *agent) newShows() *show.Register {
-	shows := show.NewRegister(a.store, a.peers, a.policy, a.log)
+	shows := show.NewRegister(a.store, a.policy, a.log)
 	shows.SetBreak(a.config.ShowBreak)
-
-	if a.backend.Fleet != nil {
-		saved, _ := os.ReadFile(a.dir.Path(identity.ShowsFile)) // most peers never have one
-		shows.Restore(string(saved), func(text string) error { return a.dir.WriteFile(identity.ShowsFile, []byte(text)) })
-	}
 
 	return shows
 }
 
 // publishersAt returns nil for a single peer, which misses no show.
-func (a *agent) publishersAt() routing.ListPublishers {
+func (a *agent) publishersAt() func(context.Context, lb.Origin) (map[lb.Stream]string, error) {
 	if a.backend.Fleet == nil {
 		return nil
 	}
@@ -49,17 +42,11 @@ func (a *agent) publishersAt() routing.ListPublishers {
 	}
 }
 
-func (a *agent) hasMediaAt(ctx context.Context, origin lb.Origin, stream lb.Stream) bool {
-	return a.kinds.Client(origin).HasMedia(ctx, kind.Stream{VHost: stream.VHost, Path: stream.App + "/" + stream.Name})
-}
-
-// watchFreezes has nothing to do at a single peer, where no show can begin while it stands still.
+// watchFreezes has nothing to do at an edge outside the cluster. Upstream ends its pulls if it misses a show.
 func (a *agent) watchFreezes(ctx context.Context) error {
-	if a.backend.Fleet != nil {
-		freeze.Watch(ctx, func() { a.router.ReviewAfterFreeze(ctx) })
+	if a.shows != nil {
+		freeze.Watch(ctx, func(length time.Duration) { a.router.Gate.ReviewAfterFreeze(ctx, length) })
 	}
 
 	return nil
 }
-
-func (a *agent) isLogSilent() bool { return a.backend.Redis != nil && a.backend.Redis.IsSilent() }

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"srsx/lb"
-	"srsx/proxy/gate/show"
 )
 
 // Balancer returns a balancer that forwards requests and reports to the successor. Reads get what
@@ -25,12 +24,8 @@ func (b remoteBalancer) Acquire(ctx context.Context, w lb.Want) (lb.Lease, error
 	return b.successor.request(ctx, acquireRequest{Want: w})
 }
 
-// ConfirmShow asks the successor, because this process hears of no further show.
-func (b remoteBalancer) ConfirmShow(ctx context.Context, stream lb.Stream, id show.ID) error {
-	_, err := b.successor.request(ctx, acquireRequest{Want: lb.Want{Stream: stream, Protocol: lb.RTMP}, Show: &id})
-
-	return err
-}
+// HandedOver tells the gate that this process hears of no further show.
+func (remoteBalancer) HandedOver() {}
 
 func (s *Successor) request(ctx context.Context, r acquireRequest) (lb.Lease, error) {
 	id, reply := s.calls.begin()

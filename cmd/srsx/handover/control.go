@@ -12,7 +12,6 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
-	"srsx/proxy/gate/show"
 	"srsx/proxy/session/quality"
 	"srsx/proxy/session/routing"
 )
@@ -80,9 +79,6 @@ type acquireRequest struct {
 	ID   uint64        `json:"id"`
 	Want lb.Want       `json:"want"`
 	Wait time.Duration `json:"wait"`
-
-	// Show, if set, asks instead whether an encoder may still send that show.
-	Show *show.ID `json:"show,omitempty"`
 }
 
 type acquireReply struct {

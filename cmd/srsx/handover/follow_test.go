@@ -90,9 +90,6 @@ func TestOldEncoderEndsWithItsShow(t *testing.T) {
 	}
 
 	next.shows.Begin(t.Context(), lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "private"}, "another")
-	if encoder.ConfirmShow(t.Context()) == nil {
-		t.Error("the encoder may connect during the next show")
-	}
 
 	var running sync.WaitGroup
 	t.Cleanup(running.Wait)

@@ -20,7 +20,6 @@ import (
 
 	"srsx/fsm"
 	"srsx/lb"
-	"srsx/lb/group"
 	"srsx/lb/local"
 	"srsx/lb/shared"
 	"srsx/proxy"
@@ -59,7 +58,7 @@ func start(t *testing.T, snapshot []byte) process {
 	b := local.New(config)
 	t.Cleanup(func() { _ = b.Close() })
 
-	shows := show.NewRegister(config.Store, group.New("p", "p"), guardedName("private"), slog.New(slog.DiscardHandler))
+	shows := show.NewRegister(config.Store, guardedName("private"), slog.New(slog.DiscardHandler))
 	router := routing.New(b, routing.Config{PlaceTimeout: 20 * time.Second, PublisherGrace: time.Hour, Shows: shows})
 
 	return process{ports: Inherit(""), balancer: b, router: router, shows: shows}

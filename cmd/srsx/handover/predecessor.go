@@ -118,8 +118,6 @@ func (p *Predecessor) Run(ctx context.Context, router *routing.Router) {
 			p.calls.deliver(m.Response.ID, m.Response.Body)
 		case m.Readings != nil && p.OnReadings != nil:
 			p.OnReadings(*m.Readings)
-		case m.Acquire != nil && m.Acquire.Show != nil:
-			requests.Go(func() { p.confirmShow(ctx, router, m.Acquire) })
 		case m.Acquire != nil:
 			requests.Go(func() { p.acquire(ctx, router, m.Acquire) })
 		}
@@ -152,20 +150,6 @@ func (p *Predecessor) apply(router *routing.Router, u *update) {
 			delete(p.mirrors, id)
 		}
 	}
-}
-
-func (p *Predecessor) confirmShow(ctx context.Context, router *routing.Router, w *acquireRequest) {
-	ctx, cancel := context.WithTimeout(ctx, w.Wait)
-	defer cancel()
-
-	reply := acquireReply{ID: w.ID}
-
-	err := router.ConfirmShow(ctx, w.Want.Stream, *w.Show)
-	if err != nil {
-		reply.Refused = err.Error()
-	}
-
-	_ = p.send(message{Reply: &reply}) // if the predecessor is gone, receive fails too
 }
 
 // acquire finds the origin for a client of the predecessor. It holds the placement long enough for

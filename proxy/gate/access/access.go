@@ -74,6 +74,8 @@ type Peers struct {
 
 	// ShowBegan returns the start of a stream's latest show, or zero.
 	ShowBegan func(lb.Stream) time.Time
+	// HooksDecide reports whether a hook checks viewers.
+	HooksDecide func() bool
 }
 
 // Guard applies the rules. It is safe for concurrent use, and needs [Guard.Run].

@@ -14,6 +14,7 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/gate/access"
 	"srsx/proxy/gate/identify"
+	"srsx/proxy/gate/permits"
 	"srsx/proxy/inet"
 	"srsx/proxy/session/sessions"
 	"srsx/test/kit/grouptest"
@@ -43,7 +44,7 @@ func publishing(r *proxy.Request) { r.Publish = true }
 
 func hinted(r *proxy.Request) {
 	r.Kind = "hls"
-	r.Permit = proxy.LinkPermit(r.Stream)
+	r.Permit = permits.Link(r.Stream)
 }
 
 func at(addr string) func(*proxy.Request) {

@@ -36,8 +36,13 @@ func credentialsOf(r proxy.Request) (c credentials) {
 	return c
 }
 
-// Credentials returns the parameters of a viewer's query that [Guard.CheckLink] needs, escaped.
+// Credentials returns the parameters of a viewer's query that [Guard.CheckLink] needs, escaped. A hook may read any
+// parameter, and is asked again for the next show and in doubt.
 func (g *Guard) Credentials(query string) string {
+	if g.peers.HooksDecide != nil && g.peers.HooksDecide() {
+		return strings.ReplaceAll(strings.Trim(ownQuery(query), "&"), `"`, "%22") // it may go into a quoted attribute
+	}
+
 	if !g.HasRules(false) && tokenOfPreview(identify.Parameter(query, "sign")) == "" {
 		return ""
 	}

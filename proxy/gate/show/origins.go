@@ -37,7 +37,7 @@ func (r *Register) Arrive(ctx context.Context, origin lb.Origin, stream lb.Strea
 		return
 	}
 
-	r.setLater(ctx, row{Key: endKey(id, origin.ID), Value: string(id) + " " + end})
+	r.setLater(ctx, row{key: endKey(id, origin.ID), value: string(id) + " " + end})
 }
 
 // EndBefore returns what Arrive has noted for a show, or "".

@@ -22,6 +22,16 @@ import (
 // of a pull. The answer is the text of a [Show].
 const Path = "/.srsx-show"
 
+// DoubtField is in the header of that answer while the peer is in doubt about the stream; see [Watch].
+const DoubtField = "X-Srsx-Doubt"
+
+// Answer is what upstream knows of a stream.
+type Answer struct {
+	Show
+
+	IsInDoubt bool
+}
+
 const (
 	remoteTimeout = time.Second
 	// remotePause is how long an upstream is not asked after a failure, so that new viewers do not wait for it.
@@ -42,7 +52,7 @@ type Remote struct {
 
 // Latest returns the latest show of a stream. It is zero if the upstreams cannot tell: they are no peers, or
 // their HTTP port is closed to this edge. If one has told before, their silence is an error. Callers share a question.
-func (r *Remote) Latest(ctx context.Context, stream lb.Stream, proof string) (Show, error) {
+func (r *Remote) Latest(ctx context.Context, stream lb.Stream, proof string) (Answer, error) {
 	answer, err, _ := r.questions.Do(stream.String(), func() (any, error) {
 		for _, endpoint := range r.endpointsToAsk() {
 			latest, err := r.ask(context.WithoutCancel(ctx), endpoint, "stream="+url.QueryEscape(stream.String())+"&"+proof)
@@ -54,18 +64,18 @@ func (r *Remote) Latest(ctx context.Context, stream lb.Stream, proof string) (Sh
 		}
 
 		if r.canTell.Load() {
-			return Show{}, errRemoteIsSilent
+			return Answer{}, errRemoteIsSilent
 		}
 
-		return Show{}, nil
+		return Answer{}, nil
 	})
 
-	latest, _ := answer.(Show)
+	latest, _ := answer.(Answer)
 
 	return latest, err
 }
 
-// endpointsToAsk leaves out those that have failed lately, unless viewers would then be refused.
+// endpointsToAsk leaves out those that have failed lately, unless this edge would then be in doubt.
 func (r *Remote) endpointsToAsk() []string {
 	rested := slices.DeleteFunc(r.Endpoints(), func(endpoint string) bool {
 		stored, _ := r.failedAt.Load(endpoint)
@@ -82,7 +92,7 @@ func (r *Remote) endpointsToAsk() []string {
 }
 
 // ask returns zero for a refusal that will last.
-func (r *Remote) ask(ctx context.Context, endpoint, query string) (Show, error) {
+func (r *Remote) ask(ctx context.Context, endpoint, query string) (Answer, error) {
 	const maxAnswer = 1 << 10 // bytes
 
 	ctx, cancel := context.WithTimeout(ctx, remoteTimeout)
@@ -90,25 +100,25 @@ func (r *Remote) ask(ctx context.Context, endpoint, query string) (Show, error) 
 
 	request, err := uplink.NewRequest(ctx, http.MethodGet, endpoint, Path+"?"+query, http.NoBody)
 	if err != nil {
-		return Show{}, err
+		return Answer{}, err
 	}
 
 	response, err := r.Transport.RoundTrip(request)
 	if err != nil {
-		return Show{}, err
+		return Answer{}, err
 	}
 	defer response.Body.Close()
 
 	switch status := response.StatusCode; {
 	case status >= http.StatusInternalServerError || status == http.StatusTooManyRequests:
-		return Show{}, proxy.StatusError(status)
+		return Answer{}, proxy.StatusError(status)
 	case status != http.StatusOK:
-		return Show{}, nil
+		return Answer{}, nil
 	}
 
 	r.canTell.Store(true)
 
 	text, err := io.ReadAll(io.LimitReader(response.Body, maxAnswer))
 
-	return Parse(string(text)), err
+	return Answer{Show: Parse(string(text)), IsInDoubt: response.Header.Get(DoubtField) != ""}, err
 }

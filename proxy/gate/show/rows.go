@@ -6,100 +6,79 @@ import (
 	"time"
 
 	"srsx/lb"
-	"srsx/lb/group"
 	"srsx/lb/jobs"
 )
 
-// Encoders of known streams are served without a majority, and their shows need an identity too. So a row that
-// the log has not taken yet counts already, at the peers that have heard of it.
+// Encoders are served without the log, and their shows need an identity too. So a row that the log has not taken yet
+// counts already, at the peers that have heard of it. Such a row is pending.
 
 // writeTimeout is how long an encoder waits for the log.
 const writeTimeout = time.Second
 
-const callKnowsShows = group.Call[row, group.Nothing](group.KnowsShows)
-
 // row is one of the table. Of two values, the greater is the newer.
-type row struct {
-	Key   string `json:"key,omitempty"`
-	Value string `json:"value,omitempty"`
-}
+type row struct{ key, value string }
 
 // get returns the value of a row, or "".
 func (r *Register) get(key string) string {
 	heard, _ := r.pending.Load(key) // first, because a row leaves it after the table has it
-	pending, isPending := heard.(string)
-	stored, _ := r.store.Tables().Get(table, key)
+	pending, _ := heard.(string)
 
-	if isPending && stored.Value >= pending {
-		r.pending.CompareAndDelete(key, pending)
-	}
+	return max(r.stored(key).Value, pending)
+}
 
-	return max(stored.Value, pending)
+func (r *Register) stored(key string) lb.Item {
+	item, _ := r.store.Tables().Get(table, key)
+
+	return item
 }
 
 // hear makes a row count at this peer.
 func (r *Register) hear(news row) {
-	if news.Value > r.get(news.Key) {
+	if news.value > r.get(news.key) {
 		r.hasHeard.Store(true)
-		r.pending.Store(news.Key, news.Value)
+		r.pending.Store(news.key, news.value)
 	}
 }
 
-func (r *Register) answerRow(_ context.Context, news row) (group.Nothing, error) {
-	r.hear(news)
-
-	return group.Nothing{}, nil
-}
-
-// set writes a row. If that fails, it tells the other peers. While the cluster cannot decide, it goes on trying
-// until ctx ends.
+// set makes a row count at this peer, and tries to write it.
 func (r *Register) set(ctx context.Context, next row) {
-	attempt := func() (retry bool, err error) {
-		err = r.replace(ctx, next)
-		return errors.Is(err, lb.ErrUndecided), err
-	}
-
-	retry, err := attempt()
-	if err == nil {
-		return
-	}
-
 	r.hear(next)
-	_ = r.saveUnlogged(ctx) // it has logged that
-	r.tellOthers(ctx, next)
 
-	if retry {
-		go jobs.Retry(ctx, jobs.Backoff{Min: writeTimeout}, attempt) //nolint:errcheck // the row counts without it
-	}
+	_ = r.replace(ctx, next) // LogJob tries again
 }
 
-// setLater makes a row count at this peer at once, and writes it in the background.
+// setLater is set without a wait.
 func (r *Register) setLater(ctx context.Context, next row) {
 	r.hear(next)
 
-	go r.replace(context.WithoutCancel(ctx), next) //nolint:errcheck // without the row, other peers take the safe side
+	go r.set(context.WithoutCancel(ctx), next)
 }
 
-// renew writes the rows of a stream again before they expire, because a show may be on air for weeks. It does not block.
-func (r *Register) renew(ctx context.Context, key string) {
-	for item := range r.store.Tables().Scan(table, key) {
-		if time.Since(item.Written()) > memory/2 {
-			go r.write(ctx, row{Key: item.Key, Value: item.Value}, item.Revision) //nolint:errcheck // the next call tries again
+// offer is setLater for a row that each peer may write at about the same time. The first one counts.
+func (r *Register) offer(ctx context.Context, next row) {
+	revision := r.stored(next.key).Revision
+	r.hear(next)
+
+	go func() {
+		err := r.write(context.WithoutCancel(ctx), next, revision)
+		if errors.Is(err, lb.ErrConflict) {
+			r.pending.CompareAndDelete(next.key, next.value)
 		}
-	}
+	}()
 }
 
-// replace writes a row, unless the table has a newer one.
-func (r *Register) replace(ctx context.Context, next row) (err error) {
+// replace writes a row, unless the table has a newer one. The row is then no longer pending.
+func (r *Register) replace(ctx context.Context, next row) error {
 	const maxTries = 3
 
 	for range maxTries {
-		last, _ := r.store.Tables().Get(table, next.Key)
-		if last.Value == next.Value || (last.Value > next.Value && next.Value != unnamed) {
+		last := r.stored(next.key)
+		if last.Value >= next.value {
+			r.pending.CompareAndDelete(next.key, next.value)
 			return nil
 		}
 
-		err = r.write(ctx, next, last.Revision)
+		err := r.write(ctx, next, last.Revision)
 		if !errors.Is(err, lb.ErrConflict) {
 			return err
 		}
@@ -112,18 +91,28 @@ func (r *Register) write(ctx context.Context, next row, revision uint64) error {
 	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
 
-	err := r.store.WriteItems(ctx, lb.ItemWrite{Table: table, Key: next.Key, Value: next.Value, Revision: revision})
+	err := r.store.WriteItems(ctx, lb.ItemWrite{Table: table, Key: next.key, Value: next.value, Revision: revision})
 	if err == nil {
-		r.pending.CompareAndDelete(next.Key, next.Value)
+		r.pending.CompareAndDelete(next.key, next.value)
 	}
 
 	return err
 }
 
-// tellOthers sends a row.
-func (r *Register) tellOthers(ctx context.Context, news row) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), askTimeout)
-	defer cancel()
+// LogJob brings the pending rows into the log, also after their encoders have left.
+func (r *Register) LogJob() jobs.Job {
+	write := func(ctx context.Context) {
+		for key, value := range r.pending.Range {
+			var next row
+			next.key, _ = key.(string)
+			next.value, _ = value.(string)
 
-	callKnowsShows.Collect(ctx, r.peers.Others(), news)
+			err := r.replace(ctx, next)
+			if err != nil { // the next run tries again
+				return
+			}
+		}
+	}
+
+	return jobs.Job{Name: "shows.log", Every: writeTimeout, Do: jobs.Func(write)}
 }

@@ -1,7 +1,7 @@
 // Package show gives each publication of a guarded stream an identity, which all peers share. See ADR 0062.
 //
 // A show begins when an encoder connects to a stream that is not published. So it lasts through moves, failovers
-// and an encoder's return within its grace, or within a break (breaks.go). Origins use the same file names for the
+// and an encoder's return within its grace, or within a break. Origins use the same file names for the
 // next show, so whatever HLS stores or signs under such a name also names the show.
 package show
 
@@ -18,6 +18,18 @@ import (
 // ID names a show: a digest of its stream, a dot, and the time of its start. It needs no escaping in a URL.
 // The empty ID means that the show is not known, and nothing is checked against it.
 type ID string
+
+// width is added to the time in an ID, and keeps the number of its digits the same.
+const width = 1 << 48
+
+// idOf takes the start in Unix milliseconds.
+func idOf(key string, began int64) ID { return ID(key + "." + strconv.FormatInt(width+began, 16)) }
+
+// Unheard stands for a show that may have begun just now. It is of no stream.
+func Unheard() ID { return idOf("", time.Now().UnixMilli()) }
+
+// IsUnheard reports whether the ID is from [Unheard].
+func (id ID) IsUnheard() bool { return id != "" && id.key() == "" }
 
 // Precedes reports whether other is a later show of the same stream.
 func (id ID) Precedes(other ID) bool {
@@ -41,7 +53,7 @@ func (id ID) Began() time.Time {
 	return time.UnixMilli(start - width)
 }
 
-var errExpired = fmt.Errorf("%w: the key or address expired before this show began", proxy.ErrForbidden)
+var errExpired = fmt.Errorf("%w: the key or address has expired, and this may be a later show", proxy.ErrForbidden)
 
 // CheckExpiry refuses a viewer that the rules may have admitted only as a reconnect. The error wraps [proxy.ErrForbidden].
 func (id ID) CheckExpiry(grant proxy.Grant) error {

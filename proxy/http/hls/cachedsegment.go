@@ -104,7 +104,7 @@ func (r *request) lookUpSegment() lookup {
 		found.item.Release()
 	}
 
-	item := kept.Open(r.Context(), r.Permit())
+	item := kept.Open(r.Context(), r.Permit(), r.Stream)
 	if item == nil {
 		return r.getShared()
 	}

@@ -58,7 +58,7 @@ func (r *request) latestPlaylist(at *m3u8.Position) lookup {
 
 	came := time.Now()
 	if at != nil {
-		item, ok := r.server.store.Cache.Find(r.Permit(), r.resource.key)
+		item, ok := r.server.store.Cache.Find(r.Permit(), r.Stream, r.resource.key)
 		if ok {
 			meta, _ := item.Wait(r.Context()) // it is complete
 			e := entryOf(meta)
@@ -107,7 +107,7 @@ func (r *request) hasAnnouncedPart(e *entry) bool {
 		return false
 	}
 
-	part, isComplete := r.server.store.Cache.Find(r.Permit(), e.preloadKey)
+	part, isComplete := r.server.store.Cache.Find(r.Permit(), r.Stream, e.preloadKey)
 	if isComplete {
 		part.Release()
 	}
@@ -131,7 +131,7 @@ func (r *request) getShared() lookup {
 }
 
 func (r *request) get(key string, fill store.Fetch) lookup {
-	item, hit := r.server.store.Cache.Get(r.Context(), r.Permit(), key, fill)
+	item, hit := r.server.store.Cache.Get(r.Context(), r.Permit(), r.Stream, key, fill)
 	meta, err := item.Wait(r.Context())
 
 	return lookup{entry: entryOf(meta), item: item, hit: hit, err: err}

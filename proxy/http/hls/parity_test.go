@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"srsx/proxy"
+	"srsx/proxy/gate/permits"
 	"srsx/proxy/http/httpstream"
 	"srsx/proxy/inet/urltext"
 	"srsx/test/kit/httpporttest"
@@ -33,7 +34,7 @@ func onlyCam(c *httpstream.Config) {
 		if r.Stream.Name != "cam" {
 			return nil, proxy.ErrForbidden
 		}
-		return proxy.UnguardedPermit(), nil
+		return permits.Unguarded(), nil
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/gate/permits"
 	"srsx/proxy/http/hls/link"
 	"srsx/proxy/http/hls/route"
 	"srsx/proxy/transport/freeze"
@@ -75,7 +76,7 @@ func (s *Server) RequestOf(from *http1.Request) (play proxy.Request, isHLS bool)
 
 	play = viewer.PlayRequest(file.Stream)
 	if file.Hint.Fresh && !file.IsPlaylist {
-		play.Permit = proxy.LinkPermit(play.Stream)
+		play.Permit = permits.Link(play.Stream)
 	}
 
 	return play, true

@@ -115,7 +115,7 @@ func (r *request) relaySegment(w *http1.Writer, own *fetch.Request, kept *store.
 
 // sendKept sends a file from the store. If that has no body for it, it sends nothing and returns otherwise.
 func (r *request) sendKept(w *http1.Writer, kept *store.File, otherwise error) error {
-	item := kept.Open(r.Context(), r.Permit())
+	item := kept.Open(r.Context(), r.Permit(), r.Stream)
 	if item == nil {
 		return otherwise
 	}

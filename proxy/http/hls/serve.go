@@ -152,7 +152,12 @@ func (r *request) checkShow(w *http1.Writer, of show.Show) error {
 	r.show = of
 	r.NameShow(w, of)
 
-	return r.CheckShow(of)
+	err := r.CheckShow(of)
+	if err != nil {
+		return err
+	}
+
+	return r.CheckInDoubt(r.showRef, of)
 }
 
 // input returns what the viewer's links depend on, but for the hosts of the origin.

@@ -9,6 +9,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/gate/owner"
+	"srsx/proxy/gate/permits"
 	"srsx/proxy/gate/show"
 	"srsx/proxy/http/hls/admit"
 	"srsx/proxy/http/hls/link"
@@ -48,10 +49,14 @@ func hasMediaExt(name string) bool {
 
 // serveOtherFile is for a file that belongs to no show.
 func (s *Server) serveOtherFile(w *http1.Writer, from *http1.Request, serve func(*http1.Writer, *proxy.Permit)) error {
-	permit, err := s.gate.Authorize(from.Context(), owner.RequestOf(s.streams.VHosts, from.Request, from.Client))
+	play := owner.RequestOf(s.streams.VHosts, from.Request, from.Client)
+
+	permit, err := s.gate.Authorize(from.Context(), play)
 	if err != nil {
 		return err
 	}
+
+	permit.RequireViewer(play.Stream)
 
 	if !permit.Grant().IsForAll() {
 		admit.MakePrivate(&w.Header)
@@ -72,7 +77,7 @@ func (s *Server) CheckFile(from *http1.Request, held *proxy.Permit) error {
 	play := owner.RequestOf(s.streams.VHosts, from.Request, from.Client)
 	play.Spelling = proxy.Spelling{} // its session has passed that
 	play.Stream = stream
-	play.Permit = proxy.LinkPermit(stream)
+	play.Permit = permits.Link(stream)
 
 	_, err := s.gate.Authorize(from.Context(), play)
 
@@ -89,6 +94,7 @@ func (r *request) serveStatic(w *http1.Writer, files fs.FS, name string, serve f
 		return r.sendStaticPlaylist(w, files, name)
 	}
 
+	r.Permit().RequireViewer(r.Stream)
 	r.RestrictCaching(&w.Header)
 	serve(w, r.Permit())
 

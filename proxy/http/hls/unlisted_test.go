@@ -109,7 +109,7 @@ func (r ruled) Open(ctx context.Context, req proxy.Request) (proxy.Session, erro
 	asked := req
 	asked.Slot = nil // that is for the limits of the peer's own router
 
-	_, err := r.gate.Authorize(ctx, asked)
+	_, err := r.gate.Gate.Authorize(ctx, asked)
 	if err != nil {
 		return nil, err
 	}

@@ -88,6 +88,10 @@ func (s *Server) nameShow(r *http1.Request) http1.Handler {
 			return
 		}
 
+		if latest.IsInDoubt {
+			w.Header().Set(show.DoubtField, "1")
+		}
+
 		w.Header().Set("Cache-Control", "no-store")
 		_, _ = io.WriteString(w, latest.String())
 	})

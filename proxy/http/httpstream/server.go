@@ -60,7 +60,7 @@ type Config struct {
 	Pages  *pages.Server    // optional
 
 	// NameShow answers [show.Path]; may be nil.
-	NameShow func(ctx context.Context, client netip.AddrPort, query string) (show.Show, error)
+	NameShow func(ctx context.Context, client netip.AddrPort, query string) (show.Answer, error)
 
 	StrictCORS   bool // allow only the sites that an origin allows
 	HidesClients bool // see [http1.Client]
@@ -88,6 +88,7 @@ type Config struct {
 	Keys          streamkey.Keys
 	Audience      func(lb.Stream) access.Audience
 	Namesakes     func(lb.Stream) []lb.Stream
+	Doubts        admit.Doubts
 	Played        func(proxy.Request)
 	Shows         *show.Register
 	IsStarting    func(lb.Stream) bool
@@ -134,7 +135,7 @@ func NewServer(c Config) *Server {
 		Streams: &route.Streams{Finder: c.Finder, VHosts: c.VHosts, HintKey: c.HintKey, Guarded: c.Guarded, Shows: c.Shows, Namesakes: c.Namesakes},
 		Gate: &admit.Gate{
 			Opener: c.Opener, Upstream: c.Upstream, CORS: s.cors,
-			Authorize: c.Authorize, Played: c.Played, Rules: c.Rules, Audience: c.Audience, ViewerID: c.ViewerID,
+			Authorize: c.Authorize, Doubts: c.Doubts, Played: c.Played, Rules: c.Rules, Audience: c.Audience, ViewerID: c.ViewerID,
 		},
 		Fetch: fetch.Config{Client: s.client, Adviser: c.Adviser, AwaitKind: c.AwaitKind, IsStarting: c.IsStarting, Visit: c.Visit},
 		Cache: store.Space{Size: c.Cache, Dir: c.CacheDir},

@@ -64,7 +64,7 @@ func (s *Server) routeStatic(r *http1.Request) (handler http1.Handler, exists bo
 	}
 
 	return s.HLS.GuardFile(r, s.config.Static, name, func(w *http1.Writer, permit *proxy.Permit) {
-		permit.RequireViewer()
+		permit.Require()
 		files.Serve(w)
 	}), true
 }

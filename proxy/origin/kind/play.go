@@ -39,29 +39,6 @@ func (c Client) Play(ctx context.Context, s Stream) (*rtmpwire.Conn, error) {
 	return conn, nil
 }
 
-// HasMedia reports whether the origin gives a player a frame or a codec's header before ctx ends. False proves
-// nothing: the origin may refuse the player, or wait for a key frame.
-func (c Client) HasMedia(ctx context.Context, s Stream) bool {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-
-	conn, err := c.Play(ctx, s)
-	if err != nil {
-		return false
-	}
-
-	for {
-		m, err := conn.ReadMessage()
-		if err != nil {
-			return false
-		}
-
-		if m.Type == rtmpwire.TypeAudio || m.Type == rtmpwire.TypeVideo {
-			return true
-		}
-	}
-}
-
 // ConnectCommand returns the first command of an RTMP client (Adobe's RTMP specification, section 7.2.1.1).
 func ConnectCommand(host, app string) rtmpwire.Command {
 	props := []rtmpwire.Property{{Name: "app", Value: app}, {Name: "tcUrl", Value: "rtmp://" + host + "/" + app}}

@@ -14,6 +14,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/gate/permits"
 	"srsx/proxy/ratelimit"
 	"srsx/proxy/session/routing"
 	"srsx/proxy/session/sessions"
@@ -77,7 +78,7 @@ func TestAdmissionComesBeforePlacement(t *testing.T) {
 		t.Errorf("log = %s; want the id %d that the admission was given", &log, a.id)
 	}
 	known := request()
-	known.Permit = proxy.ResumedPermit(proxy.Grant{Stream: known.Stream}, known.Publish)
+	known.Permit = permits.Resumed(proxy.Grant{Stream: known.Stream}, known.Publish)
 	s, err := r.Open(t.Context(), known)
 	if err != nil {
 		t.Fatalf("a client that another peer admitted: %v", err)

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"srsx/lb"
-	"srsx/lb/group"
 	"srsx/lb/local"
 	"srsx/lb/shared"
 	"srsx/proxy"
@@ -59,7 +58,7 @@ func withLonePeer(t *testing.T, test func(*testing.T, *lonePeer)) {
 		}
 
 		p.guard = access.New(access.Config{Play: []access.Rule{{Keys: []string{"old", "kept"}, Secrets: []string{"secret"}}}}, access.Peers{})
-		p.shows = show.NewRegister(shared.New(shared.Config{}), group.New("p", "p"), allGuarded{}, slog.New(slog.DiscardHandler))
+		p.shows = show.NewRegister(shared.New(shared.Config{}), allGuarded{}, slog.New(slog.DiscardHandler))
 		p.router = routing.New(p, routing.Config{Access: p.guard, Shows: p.shows, ServesAlone: true})
 		go p.router.Run(t.Context()) //nolint:errcheck // it returns nil
 		time.Sleep(time.Second)

@@ -33,8 +33,6 @@ type connector struct {
 	graces   graces
 	warnings rate.Sometimes // that descriptors have run out
 
-	standstills standstills
-
 	snapshots sync.Pool // *recovery.Snapshot; they are large, and each session needs several
 }
 

@@ -33,7 +33,7 @@ func (r *Router) followEvents(ctx context.Context) {
 
 			r.dispatch(ctx, event)
 			if event.Kind == lb.StreamUnpublish {
-				r.noteShowEnd(ctx, event.Stream, r.gate.lastOnAir(event.Stream))
+				r.Gate.NoteUnpublished(ctx, event.Stream)
 			}
 		}
 	}

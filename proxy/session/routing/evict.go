@@ -2,47 +2,21 @@ package routing
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
-	"fmt"
-	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	"srsx/lb"
 	"srsx/lb/jobs"
-	"srsx/proxy"
+	"srsx/proxy/gate"
 	"srsx/proxy/panics"
 	"srsx/proxy/session/follow"
 	"srsx/proxy/session/recovery"
 	"srsx/proxy/session/sessions"
 )
 
-// credentialsOf returns the digest of what a publisher shows the origin. It is the same for every
-// protocol, and for any order of the parameters.
-func credentialsOf(r proxy.Request) sessions.Credentials {
-	if !r.Publish {
-		return sessions.AnyCredentials
-	}
-	if isResumed(&r) { // WebRTC media whose offer went to another peer
-		return "unknown"
-	}
-	parameters := slices.DeleteFunc(strings.Split(r.Query, "&"), func(pair string) bool {
-		key, _, _ := strings.Cut(pair, "=")
-		namesStream := key == "app" || key == "stream"     // in WHIP
-		isOfEdge := key == "ice-ufrag" || key == "ice-pwd" // new for each offer
-
-		return pair == "" || namesStream || isOfEdge
-	})
-	slices.Sort(parameters)
-	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %q", r.Stream, slices.Compact(parameters), r.Login))
-	return sessions.Credentials(hex.EncodeToString(sum[:16]))
-}
-
 // replaceEarlier ends a silent or lost publisher for an encoder that returns. It fails if the publisher of a guarded
-// stream still sends; see takeover.go.
+// stream still sends; see package gate.
 func (r *Router) replaceEarlier(ctx context.Context, s *session) error {
 	ctx, cancel := context.WithTimeout(ctx, sessions.MaxSilence+time.Second)
 	defer cancel()
@@ -50,7 +24,7 @@ func (r *Router) replaceEarlier(ctx context.Context, s *session) error {
 	var dropping sync.WaitGroup // at the same time, because both wait for a dead peer
 	defer dropping.Wait()
 
-	if lease, _ := s.Lease(); r.config.DropOrphan != nil && !lease.Created && !isResumed(&s.Request) {
+	if lease, _ := s.Lease(); r.config.DropOrphan != nil && !lease.Created && !s.Request.IsResumed() {
 		dropping.Go(func() {
 			defer panics.Recover(nil)
 
@@ -71,7 +45,7 @@ func (r *Router) replaceEarlier(ctx context.Context, s *session) error {
 
 	hasHeardRival := returning.rivalSilence > 0 && ctx.Err() == nil
 	if isOfShow && hasHeardRival {
-		return errShowIsTaken
+		return gate.ErrShowIsTaken
 	}
 
 	r.endGrace(s.Request.Stream, func(g *Grace) bool { return s.proof().Match(g.Credentials) })
@@ -110,7 +84,7 @@ func (s *session) isOriginDown() bool {
 // proof is what a new publisher must share with the one that it replaces. The origin has not seen it yet, and may
 // refuse it. So it needs the same credentials, unless this peer has authenticated it.
 func (s *session) proof() sessions.Credentials {
-	if s.Grant().IsAuthenticated() || isResumed(&s.Request) { // the origin has accepted a resumed one
+	if s.Grant().IsAuthenticated() || s.Request.IsResumed() { // the origin has accepted a resumed one
 		return sessions.AnyCredentials
 	}
 
@@ -129,6 +103,3 @@ func (s *session) evictSilent(ctx context.Context) time.Duration {
 
 	return silence
 }
-
-// isResumed reports whether another peer or process has admitted a publisher.
-func isResumed(r *proxy.Request) bool { return r.Permit != nil && !isOfChannel(r) }

@@ -11,6 +11,7 @@ import (
 	"srsx/lb/local"
 	"srsx/proxy"
 	"srsx/proxy/gate/access"
+	"srsx/proxy/gate/permits"
 	"srsx/proxy/session/routing"
 	"srsx/proxy/session/sessions"
 	"srsx/test/kit/routertest"
@@ -99,7 +100,7 @@ func TestRefusedPublisherDoesNotEndTheGrace(t *testing.T) {
 func TestUnknownCredentialsDoNotMatchAMissingToken(t *testing.T) {
 	withPeers(t, routing.Config{}, func(t *testing.T, r, _ *routing.Router) {
 		t.Helper()
-		silent, err := r.Open(t.Context(), proxy.Request{Stream: stream, Protocol: lb.RTMP, Publish: true, Permit: proxy.ResumedPermit(proxy.Grant{Stream: stream}, true)})
+		silent, err := r.Open(t.Context(), proxy.Request{Stream: stream, Protocol: lb.RTMP, Publish: true, Permit: permits.Resumed(proxy.Grant{Stream: stream}, true)})
 		if err != nil {
 			t.Fatal(err)
 		}

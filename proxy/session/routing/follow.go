@@ -23,7 +23,7 @@ func (s *session) reconcile(command *lb.Event) {
 		return
 	}
 
-	reason := s.checkShow() // first, or the encoder of a past show could reclaim the stream
+	reason := s.router.Gate.CheckEncoder(&s.Entry) // first, or the encoder of a past show could reclaim the stream
 	var targets proxy.Targets
 	var mayReclaim bool
 	s.look(func(now *recovery.Snapshot) {

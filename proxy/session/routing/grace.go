@@ -2,8 +2,6 @@ package routing
 
 import (
 	"context"
-	"maps"
-	"slices"
 	"sync"
 	"time"
 
@@ -31,7 +29,7 @@ type Grace struct {
 }
 
 func (s *session) deservesGrace(err error) (deserves bool) {
-	if s.Request.Publish && !s.hasStoodStill() {
+	if s.Request.Publish {
 		s.look(func(now *recovery.Snapshot) { deserves = now.DeservesGrace(err) })
 	}
 
@@ -138,11 +136,4 @@ func (r *Router) findPublisher(ctx context.Context, stream lb.Stream, before tim
 	default:
 		return recovery.ErrNoPublisher
 	}
-}
-
-func (g *graces) streams() []lb.Stream {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-
-	return slices.Collect(maps.Keys(g.byStream))
 }

@@ -50,7 +50,7 @@ func (s *session) noteUnreached(origin lb.Origin, cause error) (swept <-chan sin
 // noteFailure counts a session that reached its origin and got no usable answer. A player's wait for a stream that
 // is not published does not count, and the handshake of SRT is a dial.
 func (s *session) noteFailure(origin lb.Origin, cause error) {
-	isOwedAnswer := s.Request.Publish || s.router.gate.isPublished(s.Request.Stream)
+	isOwedAnswer := s.Request.Publish || s.router.isPublished(s.Request.Stream)
 	if isOwedAnswer && s.Request.Protocol != lb.SRT {
 		s.note(origin, health.Event{Kind: health.Failed, Err: cause})
 	}
@@ -126,7 +126,7 @@ func (s *session) sample(now time.Time, traffic map[health.Key]health.Traffic) {
 		s.noteSending()
 	}
 
-	if s.reachesOrigins() && (bytes == 0 || !s.Request.Publish) && (idle == 0 || s.router.gate.isPublished(s.Request.Stream)) {
+	if s.reachesOrigins() && (bytes == 0 || !s.Request.Publish) && (idle == 0 || s.router.isPublished(s.Request.Stream)) {
 		key := health.KeyOf(&origin, s.Request.Protocol)
 		t := traffic[key]
 		t.Flows = t.Flows || idle == 0

@@ -10,6 +10,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/gate/identify"
+	"srsx/proxy/gate/permits"
 	"srsx/proxy/session/routing"
 	"srsx/test/kit/routertest"
 )
@@ -60,7 +61,7 @@ func TestHookDecidesOnEachNameThatARequestMayMean(t *testing.T) {
 			if tc.published != "" {
 				publisher := named(t, tc.published)
 				publisher.Publish = true
-				publisher.Permit = proxy.ResumedPermit(proxy.Grant{Stream: publisher.Stream}, publisher.Publish)
+				publisher.Permit = permits.Resumed(proxy.Grant{Stream: publisher.Stream}, publisher.Publish)
 				publisher.Spelling = proxy.Spelling{}
 				session, err := f.Router.Open(t.Context(), publisher)
 				if err != nil {
@@ -72,7 +73,7 @@ func TestHookDecidesOnEachNameThatARequestMayMean(t *testing.T) {
 				for _, publish := range []bool{false, true} {
 					r := named(t, name)
 					r.Publish = publish
-					_, err := f.Router.Authorize(t.Context(), r)
+					_, err := f.Router.Gate.Authorize(t.Context(), r)
 					if errors.Is(err, proxy.ErrForbidden) != slices.Contains(strings.Fields(tc.refused), name) {
 						t.Errorf("%s %s: %v", r.Direction(), name, err)
 					}

@@ -51,6 +51,8 @@ type Mirror struct {
 	ctx     context.Context //nolint:containedctx // returned by Context
 	router  *Router
 	forward func(lb.Event)
+
+	releaseSlot func() // only if it takes one
 }
 
 // Mirror adds a mirror, which the caller must close, or returns [proxy.ErrShutdown]. The mirror
@@ -75,11 +77,11 @@ func (r *Router) Mirror(s Running, forward func(lb.Event)) (*Mirror, error) {
 		ctx: ctx, router: r, forward: forward,
 	}
 	m.Owner = m
-	m.SetPermit(proxy.IssuePermit(s.grant(), s.Publish, s.Show))
+	r.Gate.Inherit(&m.Entry, s.grant(), s.Show)
 	m.Count(s.BytesIn, s.BytesOut)
 	m.Update(s)
 	if m.takesSlot() {
-		r.gate.sessions.Inherit(s.Client.Addr())
+		m.releaseSlot = r.Gate.InheritSlot(s.Client.Addr())
 	}
 	err := r.Add(&m.Entry)
 	if err != nil {
@@ -128,13 +130,6 @@ func (m *Mirror) Update(s Running) {
 	m.countSeat(s.Origin)
 }
 
-// noteSending writes what the old process no longer can: the origin has taken the show.
-func (m *Mirror) noteSending() {
-	if m.Request.Publish && m.Bytes() > 0 && m.checkShow() == nil {
-		m.openFeed(m.ctx)
-	}
-}
-
 // takesSlot is false for HLS, because the viewer's next request opens a session in this process.
 func (m *Mirror) takesSlot() bool { return !m.Request.Kind.IsPolled() }
 
@@ -143,7 +138,6 @@ func (m *Mirror) Context() context.Context { return m.ctx }
 
 // Close removes the mirror. Call it once.
 func (m *Mirror) Close() {
-	m.closeFeed(context.Cause(m.ctx))
 	lease, held := m.Lease()
 	if held && m.Request.Publish && errors.Is(context.Cause(m.ctx), proxy.ErrShutdown) {
 		m.router.startGrace(lease, m.Credentials) // this process may exit before the old one reports the loss
@@ -156,6 +150,6 @@ func (m *Mirror) Close() {
 	m.release()
 	m.router.Remove(&m.Entry)
 	if m.takesSlot() {
-		m.router.gate.sessions.Release(m.Request.Client.Addr())
+		m.releaseSlot()
 	}
 }

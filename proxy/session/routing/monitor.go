@@ -65,9 +65,6 @@ func (r *Router) survey(traffic map[health.Key]health.Traffic) map[health.Key]lb
 		if e.Request.Shared {
 			continue
 		}
-		if m, isMirror := e.Owner.(*Mirror); isMirror {
-			m.noteSending()
-		}
 		if s, isOwn := e.Owner.(*session); isOwn {
 			s.sample(now, traffic)
 			if !s.reachesOrigins() {

@@ -12,7 +12,7 @@ import (
 )
 
 func (r *Router) noteRefusal(req proxy.Request, err error) {
-	isPublished := r.gate.isPublished(req.Stream)
+	isPublished := r.isPublished(req.Stream)
 	req.Stream = r.config.Access.RedactStream(req.Stream)
 	r.config.Outcomes.NoteRefusal(outcome.Attempt{Request: &req, Err: err, IsPublished: isPublished})
 }
@@ -28,7 +28,7 @@ func (r *Router) noteOutcome(e *sessions.Entry, used proxy.Usage, err error) {
 		cause = fmt.Errorf("%w, and at the next one: %w", proxy.ErrOriginLost, err)
 	}
 
-	isPublished := r.gate.isPublished(e.Request.Stream)
+	isPublished := r.isPublished(e.Request.Stream)
 	isFailure := r.config.Outcomes.NoteEnd(outcome.Attempt{
 		Request: &e.Request, Err: cause, IsPublished: isPublished, HadMedia: e.Bytes() > 0, Lasted: used.Duration,
 	})
@@ -47,7 +47,7 @@ func (s *session) NoteFailure(err error) {
 		return
 	}
 
-	isPublished := s.router.gate.isPublished(s.Request.Stream)
+	isPublished := s.router.isPublished(s.Request.Stream)
 	s.router.config.Outcomes.NoteEnd(outcome.Attempt{Request: &s.Request, Err: err, IsPublished: isPublished})
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/gate/permits"
 	"srsx/proxy/panics"
 	"srsx/proxy/ratelimit"
 	"srsx/proxy/session/routing"
@@ -26,11 +27,11 @@ func TestPanicInAdmissionFreesTheClientsPlace(t *testing.T) {
 	f := routertest.New(t, routing.Config{Admission: panickingHooks{}, Limits: ratelimit.Limits{Sessions: 1}})
 	request := proxy.Request{Stream: lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "cam"}}
 	_ = panics.Call(func() error {
-		_, err := f.Router.Authorize(t.Context(), request)
+		_, err := f.Router.Gate.Authorize(t.Context(), request)
 		return err
 	})
-	request.Permit = proxy.ResumedPermit(proxy.Grant{Stream: request.Stream}, request.Publish)
-	if _, err := f.Router.Authorize(t.Context(), request); err != nil {
+	request.Permit = permits.Resumed(proxy.Grant{Stream: request.Stream}, request.Publish)
+	if _, err := f.Router.Gate.Authorize(t.Context(), request); err != nil {
 		t.Errorf("the next client: %v", err)
 	}
 	recorded.RequireOne(t, "panickingHooks")

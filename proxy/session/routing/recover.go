@@ -22,7 +22,7 @@ func (s *session) Recover(ctx context.Context, from lb.Origin, cause error) erro
 		return ended
 	}
 
-	s.isUndecided.Store(false)
+	s.IsUndecided.Store(false)
 
 	ctx, cancel := s.bounded(ctx)
 	defer cancel()

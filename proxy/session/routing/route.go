@@ -21,8 +21,6 @@ type route struct {
 	memory   recovery.Memory
 	seats    []lb.OriginID
 	fallback lb.OriginID // see SetFallback
-
-	hasClosedFeed bool
 }
 
 // look calls decide with a new snapshot, which is valid only during that call. It is the one place at which

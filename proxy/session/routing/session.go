@@ -13,6 +13,7 @@ import (
 	"srsx/lb"
 	"srsx/lb/jobs"
 	"srsx/proxy"
+	"srsx/proxy/gate"
 	"srsx/proxy/origin/health"
 	"srsx/proxy/session/follow"
 	"srsx/proxy/session/recovery"
@@ -21,16 +22,14 @@ import (
 // session implements [proxy.Session].
 type session struct {
 	route
-	ctx          context.Context //nolint:containedctx // returned by Context
-	router       *Router
-	hooked       hookedStreams
-	contested    bool // a publisher that found its stream published
-	foundNoShow  bool // a publisher that begins one, or returns from a break
-	hasBegunShow bool
-	end          sync.Once
-	counted      atomic.Bool   // Count has been called
-	dialled      atomic.Bool   // the session connects to origins itself
-	leaseMu      jobs.LongLock // held to change the lease: a session may have several connections
+	ctx       context.Context //nolint:containedctx // returned by Context
+	router    *Router
+	client    gate.Client
+	contested bool // a publisher that found its stream published
+	end       sync.Once
+	counted   atomic.Bool   // Count has been called
+	dialled   atomic.Bool   // the session connects to origins itself
+	leaseMu   jobs.LongLock // held to change the lease: a session may have several connections
 
 	// Only the monitor uses these; see sample.
 	sampledAt           lb.OriginID
@@ -38,9 +37,6 @@ type session struct {
 	pause, longestPause time.Duration // without media
 
 	reclaiming atomic.Bool // see startReclaim
-	// isUndecided is set while an encoder has begun a show, and the origin has neither accepted nor lost it.
-	isUndecided atomic.Bool
-	confirming  atomic.Int32 // calls of ConfirmShow that are waiting
 
 	// Guarded by route.mu.
 	changed   func() // see Watch
@@ -54,8 +50,8 @@ func (s *session) Count(in, out int64) {
 	if before == 0 {
 		s.noteFirstByte()
 	}
-	if before < minMediaBytes && before+out >= minMediaBytes {
-		s.useConsent()
+	if before < gate.MinMediaBytes && before+out >= gate.MinMediaBytes {
+		s.client.NoteMedia()
 	}
 
 	s.Entry.Count(in, out)
@@ -124,7 +120,6 @@ func (s *session) End(err error) {
 			err = cause // this peer ended the session, and err is only the symptom
 		}
 		s.Cancel(context.Canceled)
-		s.closeFeed(err)
 		s.leaseMu.Lock() // a Dial in progress may still change the lease
 		lease, held := s.Lease()
 		if held {
@@ -132,6 +127,8 @@ func (s *session) End(err error) {
 		}
 		if held && s.deservesGrace(err) {
 			s.router.startGrace(lease, s.Credentials)
+		} else if s.Request.Publish && proxy.IsNormalEnd(err) {
+			s.client.NoteStop(s.ctx)
 		}
 		s.release()
 		s.leaseMu.Unlock()

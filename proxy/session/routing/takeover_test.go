@@ -19,7 +19,6 @@ import (
 	"srsx/proxy/gate/access"
 	"srsx/proxy/gate/show"
 	"srsx/proxy/session/routing"
-	"srsx/proxy/session/sessions"
 	"srsx/test/kit/routertest"
 )
 
@@ -29,6 +28,10 @@ type theatre struct {
 	router *routing.Router
 	shows  *show.Register
 }
+
+type allGuarded struct{}
+
+func (allGuarded) IsGuarded(lb.Stream) bool { return true }
 
 // newStore returns tables that outlast a peer.
 func newStore(t *testing.T) lb.Store {
@@ -56,7 +59,7 @@ func openTheatre(t *testing.T, store lb.Store, publish ...access.Rule) theatre {
 	requireErr(t, "Register", balancer.Register(t.Context(), lb.Registration{Origin: origin}), nil)
 
 	peers := group.New("p", "p")
-	shows := show.NewRegister(store, peers, allGuarded{}, slog.New(slog.DiscardHandler))
+	shows := show.NewRegister(store, allGuarded{}, slog.New(slog.DiscardHandler))
 	origins := &fleet{t: t, conns: map[lb.OriginID][]net.Conn{}}
 	router := routing.New(balancer, routing.Config{
 		Group: peers, Shows: shows, PublisherGrace: grace, CheckInterval: time.Second, Dial: origins.dial,
@@ -197,35 +200,6 @@ func TestWrongPasswordDoesNotOwnAShow(t *testing.T) {
 	})
 }
 
-// A peer that releases a refused encoder unpublishes the stream, until the peer of the first has corrected that.
-func TestShowOutlastsAMomentAsUnpublished(t *testing.T) {
-	for name, after := range map[string]time.Duration{"as the rival comes": 0, "while it waits": 300 * time.Millisecond} {
-		synctest.Test(t, func(t *testing.T) {
-			first := sessions.Publishers{Oldest: time.Now()}
-			p := newPeerOn(t, newStore(t), routing.Config{
-				PublishedElsewhere: func(context.Context, lb.Stream) sessions.Publishers { return first },
-				EvictElsewhere:     func(context.Context, lb.Stream, sessions.Credentials) time.Duration { return time.Millisecond },
-			})
-			go p.router.Run(t.Context()) //nolint:errcheck // it returns nil
-			time.Sleep(time.Minute)
-
-			p.shows.Claim(t.Context(), stream, "anna")
-			p.shows.OpenFeed(t.Context(), stream, 1, first.Oldest)
-			onAir := p.shows.Latest(stream).ID
-
-			time.AfterFunc(after, func() { p.Release(p.lease) })
-			time.Sleep(time.Millisecond)
-
-			_, err := p.open(t, true)
-			requireErr(t, name, err, proxy.ErrForbidden)
-
-			if p.shows.Latest(stream).ID != onAir {
-				t.Errorf("%s: the show is over", name)
-			}
-		})
-	}
-}
-
 func TestBreakDoesNotCountFromAMomentAsUnpublished(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := openTheatre(t, newStore(t))
@@ -233,7 +207,7 @@ func TestBreakDoesNotCountFromAMomentAsUnpublished(t *testing.T) {
 		encoder, _ := h.perform("key=anna")
 		time.Sleep(time.Minute)
 
-		h.shows.End(t.Context(), stream, time.Now())
+		h.shows.End(t.Context(), stream)
 		time.Sleep(5 * time.Minute)
 
 		encoder.End(io.EOF)

@@ -16,24 +16,16 @@ func (r *Router) notifyEnd(s *session, used proxy.Usage, cause error) {
 	isEarlier := func(e *sessions.Entry) bool { return e.Request.Publish && e.Started.Before(s.Started) }
 	switch {
 	case errors.Is(cause, proxy.ErrReplaced): // the hooks have admitted its successor already
-		r.leave(s, used, true)
+		s.client.Leave(used, true)
 	case !s.Request.Publish, used.Duration > refusalTime:
-		r.leave(s, used, false)
+		s.client.Leave(used, false)
 	case errors.Is(cause, proxy.ErrRefused), slices.ContainsFunc(r.OfStream(s.Request.Stream), isEarlier):
-		r.leave(s, used, true)
+		s.client.Leave(used, true)
 	case s.contested && r.config.PublishedElsewhere != nil:
 		go func() { // End must not block; at shutdown the hooks wait for this
-			r.leave(s, used, r.config.PublishedElsewhere(context.WithoutCancel(s.ctx), s.Request.Stream).StartedBefore(s.Started))
+			s.client.Leave(used, r.config.PublishedElsewhere(context.WithoutCancel(s.ctx), s.Request.Stream).StartedBefore(s.Started))
 		}()
 	default:
-		r.leave(s, used, false)
+		s.client.Leave(used, false)
 	}
-}
-
-func (r *Router) leave(s *session, used proxy.Usage, neverPublished bool) {
-	s.settleConsent()
-
-	req := s.Request
-	req.NeverPublished = neverPublished
-	r.gate.leave(s.ID, req, verdict{hookedStreams: s.hooked, grant: s.Grant()}, used)
 }

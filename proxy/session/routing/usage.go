@@ -7,19 +7,6 @@ import (
 	"srsx/proxy"
 )
 
-// describeClient returns the request with the viewer's id, and with a user agent that may be logged.
-func (c *Config) describeClient(req proxy.Request) proxy.Request {
-	if req.Viewer == "" {
-		req.Viewer = c.ViewerID.Find(req.Query)
-	}
-	said := req.UserAgent.String()
-	redacted := c.Access.Redact(said)
-	if redacted != said {
-		req.UserAgent = proxy.NewUserAgent(redacted)
-	}
-	return req
-}
-
 // usage returns what a session has used. reason is the one that its protocol gave to End.
 func (s *session) usage(reason error) proxy.Usage {
 	info := s.Info()

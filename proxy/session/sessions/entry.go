@@ -39,6 +39,9 @@ type Entry struct {
 	Cancel      context.CancelCauseFunc // asks the session's owner to end it
 	Owner       Owner
 
+	// IsUndecided is set while an encoder has begun a show, and the origin has neither accepted nor lost it.
+	IsUndecided atomic.Bool
+
 	permit  atomic.Pointer[proxy.Permit]
 	in, out atomic.Int64
 	meter   meter.Session
@@ -54,6 +57,8 @@ type Entry struct {
 
 // Owner decides what a change in the balancer's state means for a session. Its methods must not block.
 type Owner interface {
+	// Context is canceled when the session must end.
+	Context() context.Context
 	// Reconcile makes the session match the current state.
 	Reconcile()
 	// Notify is Reconcile after an event, which may be an operator's command that ends the session.

@@ -43,7 +43,9 @@ type Table struct {
 	mu       sync.Mutex // guards the fields below
 	byID     map[uint64]*Entry
 	byAge    orderedEntries
-	byStream map[lb.Stream]map[uint64]*Entry
+	byStream index
+	senders  index         // the publishers, by stream
+	byName   index         // the connected players; see nameOf
 	ended    totals        // so that Entry.Count writes nothing that sessions share
 	removed  chan struct{} // closed and replaced by Remove
 }
@@ -53,7 +55,9 @@ func NewTable(registerer prometheus.Registerer) *Table {
 	t := &Table{
 		byID:     make(map[uint64]*Entry),
 		byAge:    btree.NewBTreeGOptions(func(a, b *Entry) bool { return compareAge(a, b) < 0 }, btree.Options{NoLocks: true}),
-		byStream: make(map[lb.Stream]map[uint64]*Entry),
+		byStream: make(index),
+		senders:  make(index),
+		byName:   make(index),
 		ended:    make(totals),
 		removed:  make(chan struct{}),
 	}
@@ -72,12 +76,8 @@ func (t *Table) Add(e *Entry) error {
 	if t.IsClosed() {
 		return proxy.ErrShutdown
 	}
-	stream := e.Request.Stream
-	if t.byStream[stream] == nil {
-		t.byStream[stream] = make(map[uint64]*Entry)
-	}
 	t.byID[e.ID] = e
-	t.byStream[stream][e.ID] = e
+	t.updateIndexes(e, index.add)
 	t.byAge.Set(e)
 	return nil
 }
@@ -89,13 +89,9 @@ func (t *Table) Remove(e *Entry) {
 	if t.byID[e.ID] == nil {
 		return
 	}
-	stream := e.Request.Stream
 	t.byAge.Delete(e)
 	delete(t.byID, e.ID)
-	delete(t.byStream[stream], e.ID)
-	if len(t.byStream[stream]) == 0 {
-		delete(t.byStream, stream)
-	}
+	t.updateIndexes(e, index.remove)
 	t.ended.add(e, 0)
 	close(t.removed)
 	t.removed = make(chan struct{})
@@ -106,13 +102,6 @@ func (t *Table) All() []*Entry {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return slices.AppendSeq(make([]*Entry, 0, len(t.byID)), maps.Values(t.byID))
-}
-
-// OfStream returns the open sessions of a stream in no order.
-func (t *Table) OfStream(s lb.Stream) []*Entry {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return slices.Collect(maps.Values(t.byStream[s]))
 }
 
 // Sessions lists the open sessions, oldest first.

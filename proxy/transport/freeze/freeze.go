@@ -17,14 +17,17 @@ import (
 
 const (
 	beatInterval = 500 * time.Millisecond
-	// longestGap between two beats is less than the 2.5 s that the next show waits for a silent peer, at least.
+	// longestGap between two beats is less than the 2.8 s that the next show waits for a silent peer.
 	longestGap = 2 * time.Second
 )
 
 var process = detector{now: time.Now} //nolint:gochecknoglobals // a freeze stops the whole process
 
-// Watch has review called after each freeze, until ctx ends. review must return within seconds, and must not call [Await].
-func Watch(ctx context.Context, review func()) { process.watch(ctx, review) }
+// Review gets the length of a freeze. It must return within seconds, and must not call [Await].
+type Review func(length time.Duration)
+
+// Watch has review called after each freeze, until ctx ends.
+func Watch(ctx context.Context, review Review) { process.watch(ctx, review) }
 
 // Await blocks while a review is due or running. Otherwise it only reads the clock. The caller must hold no lock that
 // the end of a session needs.
@@ -40,12 +43,13 @@ type detector struct {
 	awakeAt  atomic.Int64 // Unix nanoseconds; unlike the monotonic clock, they count while the host sleeps
 	freezes  atomic.Int64 // noticed so far
 	reviewed atomic.Int64 // of those
+	length   atomic.Int64 // of the last one, as a time.Duration
 
 	mu      sync.Mutex       // held during a review, and guards reviews
-	reviews map[*func()]bool // several only in tests, whose peers share a process
+	reviews map[*Review]bool // several only in tests, whose peers share a process
 }
 
-func (d *detector) watch(ctx context.Context, review func()) {
+func (d *detector) watch(ctx context.Context, review Review) {
 	d.add(&review)
 	defer d.remove(&review)
 
@@ -54,12 +58,12 @@ func (d *detector) watch(ctx context.Context, review func()) {
 	}
 }
 
-func (d *detector) add(review *func()) {
+func (d *detector) add(review *Review) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
 	if len(d.reviews) == 0 {
-		d.reviews = make(map[*func()]bool)
+		d.reviews = make(map[*Review]bool)
 		d.awakeAt.Store(d.now().UnixNano())
 	}
 
@@ -67,7 +71,7 @@ func (d *detector) add(review *func()) {
 	d.watchers.Add(1)
 }
 
-func (d *detector) remove(review *func()) {
+func (d *detector) remove(review *Review) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
@@ -79,7 +83,8 @@ func (d *detector) remove(review *func()) {
 func (d *detector) look() int64 {
 	now := d.now().UnixNano()
 
-	if time.Duration(now-d.awakeAt.Load()).Abs() > longestGap {
+	if gap := time.Duration(now - d.awakeAt.Load()).Abs(); gap > longestGap {
+		d.length.Store(int64(gap))
 		d.freezes.Add(1) // first, so that no other reader passes
 		d.awakeAt.Store(now)
 	}
@@ -109,7 +114,7 @@ func (d *detector) review() {
 
 	var running sync.WaitGroup
 	for review := range d.reviews {
-		running.Go(*review)
+		running.Go(func() { (*review)(time.Duration(d.length.Load())) })
 	}
 	running.Wait()
 

@@ -22,7 +22,7 @@ func startFrozen(t *testing.T, during func(*frozen)) *frozen {
 	f := &frozen{}
 	f.now = func() time.Time { return time.Now().Add(time.Duration(f.jumped.Load())) }
 
-	go f.watch(t.Context(), func() {
+	go f.watch(t.Context(), func(time.Duration) {
 		during(f)
 		f.reviews.Add(1)
 	})

@@ -17,6 +17,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/gate/permits"
 	"srsx/proxy/inet"
 	"srsx/proxy/tracing"
 	"srsx/proxy/transport/uplink"
@@ -159,7 +160,7 @@ func (c *Client) IsHealthy(ctx context.Context, session proxy.Session) bool {
 	_, err, _ := c.checks.Do(addrs[0], func() (any, error) {
 		request := c.Pull(lb.Stream{VHost: lb.DefaultVHost}, &url.URL{Path: "/api/v1/versions"}, "", "")
 		request.Timeout = c.Timeout / 2
-		response, err := c.Do(context.WithoutCancel(ctx), proxy.ProbePermit(), session, addrs[0], request)
+		response, err := c.Do(context.WithoutCancel(ctx), permits.Probe(), session, addrs[0], request)
 		if err != nil {
 			return nil, err
 		}

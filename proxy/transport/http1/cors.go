@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"srsx/lb"
-	"srsx/proxy"
+	"srsx/proxy/gate/permits"
 	"srsx/proxy/transport/cors"
 )
 
@@ -119,7 +119,7 @@ func (c *CORS) ask(ctx context.Context, stream lb.Stream, out *OriginRequest) (h
 	defer cancel()
 	out.Timeout = policyTimeout // SRS sends a body after HEAD
 	out.Close = true
-	response, err := c.client.Do(ctx, proxy.ProbePermit(), nil, addr, out)
+	response, err := c.client.Do(ctx, permits.Probe(), nil, addr, out)
 	if err != nil {
 		return nil, false
 	}

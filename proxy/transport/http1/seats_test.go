@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"srsx/lb"
-	"srsx/proxy"
+	"srsx/proxy/gate/permits"
 )
 
 // oneSeat is an origin with room for one connection beside the first.
@@ -45,7 +45,7 @@ func TestCrowdSharesTheConnectionsThatAnOriginHasRoomFor(t *testing.T) {
 		crowd.Go(func() {
 			request := client.Pull(lb.Stream{VHost: lb.DefaultVHost}, &url.URL{Path: "/live/a.m3u8"}, "", "")
 			request.Origin = "a"
-			response, err := client.Do(t.Context(), proxy.ProbePermit(), nil, origin.Listener.Addr().String(), request)
+			response, err := client.Do(t.Context(), permits.Probe(), nil, origin.Listener.Addr().String(), request)
 			if err != nil {
 				t.Error(err)
 				return

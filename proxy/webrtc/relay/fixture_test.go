@@ -21,6 +21,7 @@ import (
 	"srsx/lb"
 	"srsx/lb/group"
 	"srsx/proxy"
+	"srsx/proxy/gate/permits"
 	"srsx/proxy/meter"
 	"srsx/proxy/origin/fingerprint"
 	"srsx/proxy/transport/datagram"
@@ -85,7 +86,7 @@ func (s *fakeSession) Context() context.Context                          { retur
 func (s *fakeSession) Origin() lb.Origin                                 { return s.origin }
 func (*fakeSession) Dial(context.Context) (net.Conn, error)              { panic("no dial") }
 func (*fakeSession) Unreachable(context.Context, lb.Origin, error) error { panic("no dial") }
-func (*fakeSession) Permit() *proxy.Permit                               { return proxy.UnguardedPermit() }
+func (*fakeSession) Permit() *proxy.Permit                               { return permits.Unguarded() }
 func (*fakeSession) Meter() *meter.Session                               { return &meter.Session{} }
 func (*fakeSession) AddLogin(context.Context, string) error              { return nil }
 func (*fakeSession) NoteFailure(error)                                   {}

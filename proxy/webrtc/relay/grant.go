@@ -5,6 +5,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/gate/permits"
 	"srsx/proxy/origin/fingerprint"
 )
 
@@ -49,7 +50,7 @@ func (t *Ticket) grant() proxy.Grant {
 }
 
 // permit is for a client that has shown the ticket's password. It got that from a peer that admitted it.
-func (t *Ticket) permit() *proxy.Permit { return proxy.ResumedPermit(t.grant(), t.Publish) }
+func (t *Ticket) permit() *proxy.Permit { return permits.Resumed(t.grant(), t.Publish) }
 
 // completeGrant asks for the grant of a session that an ICE restart has brought to this peer.
 func (f *flow) completeGrant() {

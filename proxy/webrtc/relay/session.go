@@ -40,6 +40,10 @@ type Ticket struct {
 	Viewer     string          `json:"viewer,omitempty"`
 	FromPeer   bool            `json:"from_peer,omitempty"`
 	WhyRelayed string          `json:"why_relayed,omitempty"`
+
+	// Of a viewer, so that the peer with its media can check it again. Never log them.
+	Query  string `json:"query,omitempty"`
+	Bearer string `json:"bearer,omitempty"`
 }
 
 // NewTicket returns the ticket of a session at an origin, without stream, client and resource.

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"srsx/proxy/transport/freeze"
 	"srsx/test/kit/waittest"
@@ -23,10 +24,12 @@ func Review(tb testing.TB, review func()) {
 
 	var isDone atomic.Bool
 	watching.Go(func() {
-		freeze.Watch(ctx, sync.OnceFunc(func() {
+		reviewOnce := sync.OnceFunc(func() {
 			review()
 			isDone.Store(true)
-		}))
+		})
+
+		freeze.Watch(ctx, func(time.Duration) { reviewOnce() })
 	})
 
 	waittest.Eventually(tb, "a review", func() bool {

@@ -92,7 +92,7 @@ func StartWith(t *testing.T, with Setup) *Peer {
 	if with.Change != nil {
 		with.Change(&config)
 	}
-	config.VHosts = config.VHosts.WithGuard(p.Router.GuardsAny)
+	config.VHosts = config.VHosts.WithGuard(p.Router.Gate.GuardsAny)
 	with.Listen.Name = "http"
 	p.Server = httpstream.NewServer(config)
 

@@ -11,8 +11,10 @@ import (
 	"srsx/lb"
 	"srsx/lb/local"
 	"srsx/proxy"
+	"srsx/proxy/gate"
 	"srsx/proxy/origin/health"
 	"srsx/proxy/session/routing"
+	"srsx/proxy/session/sessions"
 	"srsx/proxy/transport/listen"
 	"srsx/test/kit/proxytest"
 )
@@ -91,4 +93,12 @@ func (f *Fixture) Serve(tb testing.TB, config listen.Config, serve func(context.
 func (f *Fixture) Sessions() int {
 	total, _ := f.Router.Counts()
 	return total
+}
+
+// Permit returns that of a viewer which a gate has admitted to a show.
+func Permit(stream lb.Stream, show string) *proxy.Permit {
+	var viewer sessions.Entry
+	new(gate.Gate).Inherit(&viewer, proxy.Grant{Stream: stream}, show)
+
+	return viewer.Permit()
 }

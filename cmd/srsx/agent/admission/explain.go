@@ -13,6 +13,7 @@ import (
 	"srsx/lb/group"
 	"srsx/proxy"
 	"srsx/proxy/admin/client"
+	"srsx/proxy/gate"
 	"srsx/proxy/gate/access"
 	"srsx/proxy/gate/identify"
 	"srsx/proxy/gate/owner"
@@ -20,7 +21,6 @@ import (
 	"srsx/proxy/http/httpstream"
 	"srsx/proxy/rtmp"
 	"srsx/proxy/rtsp"
-	"srsx/proxy/session/routing"
 	"srsx/proxy/srt"
 	"srsx/proxy/transport/http1"
 	"srsx/proxy/webrtc"
@@ -33,16 +33,16 @@ type Explainer struct {
 	*access.Guard
 
 	Policy     *Policy
-	Router     *routing.Router
+	Gate       *gate.Gate
 	VHosts     identify.VHosts
 	Placements identify.Placements
 	SRT        srt.Defaults
 	HTTP       func() *httpstream.Server // returns nil if -http is off
 }
 
-// EndShow is [routing.Router.EndShow].
+// EndShow is [gate.Gate.EndShow].
 func (e Explainer) EndShow(ctx context.Context, stream lb.Stream) (bool, group.Gaps, error) {
-	return e.Router.EndShow(ctx, stream)
+	return e.Gate.EndShow(ctx, stream)
 }
 
 // View returns what decides on clients now.
@@ -63,7 +63,7 @@ func (e Explainer) Explain(address string, from netip.Addr, publish bool) (clien
 	request.Client = netip.AddrPortFrom(from, 0)
 
 	d := client.AccessDecision{Stream: e.RedactStream(request.Stream).Short(), Publish: request.Publish, From: from.String()}
-	d.Grant, d.Hook, err = e.Router.ExplainAccess(request)
+	d.Grant, d.Hook, err = e.Gate.ExplainAccess(request)
 	d.Admitted = err == nil
 	d.Reason = "by " + d.Grant.Describe()
 	if err != nil {

@@ -19,6 +19,7 @@ import (
 	"srsx/proxy/channel/channelview"
 	"srsx/proxy/channel/control"
 	"srsx/proxy/edge"
+	"srsx/proxy/gate/permits"
 	"srsx/proxy/rtmp"
 	"srsx/proxy/transport/listen"
 	"srsx/proxy/transport/relay"
@@ -102,7 +103,7 @@ type channelOpener struct{ proxy.Opener }
 
 func (o channelOpener) Open(ctx context.Context, r proxy.Request) (proxy.Session, error) {
 	r.Kind = channel.Kind
-	r.Permit = proxy.ChannelPermit(r.Stream, r.Publish)
+	r.Permit = permits.Channel(r.Stream, r.Publish)
 	r.FromPeer = true
 	return o.Opener.Open(ctx, r)
 }

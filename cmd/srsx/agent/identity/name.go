@@ -18,8 +18,7 @@ import (
 const (
 	NameFile    = "node-name"
 	HintKeyFile = "hls-hint.key"
-	ShowsFile   = "unlogged-shows" // those that have begun without the log
-	ItemsFile   = "shared-state"   // the shared configuration, the stream keys and other items
+	ItemsFile   = "shared-state" // the shared configuration, the stream keys and other items
 )
 
 // Name returns the given name, else the saved one, else the host name.

@@ -8,6 +8,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/gate/identify"
+	"srsx/proxy/gate/permits"
 	"srsx/proxy/http/hls/link"
 	"srsx/proxy/http/hls/route"
 )
@@ -41,10 +42,10 @@ func (r *Viewer) checkAccess() error {
 func (r *Viewer) checkName() error {
 	play := r.PlayByName()
 	if r.IsPlaylist && play.Stream == r.Stream && r.wasRedirected() {
-		play.Permit = proxy.LinkPermit(r.Stream) // its other readings are still checked
+		play.Permit = permits.Link(r.Stream) // its other readings are still checked
 	}
 	if !r.IsPlaylist && play.Stream == r.Stream && r.isCovered() {
-		play.Permit = proxy.LinkPermit(r.Stream)
+		play.Permit = permits.Link(r.Stream)
 		if play.IsSegment && r.Session.HasPlaylist.Load() { // so its stream is no made-up name
 			play.File = ""
 		}
@@ -163,7 +164,9 @@ func (r *Viewer) authorize(play proxy.Request) error {
 	}
 	return r.once(r.grantFor(play.Stream, kind), func() error {
 		permit, err := r.gate.Authorize(r.Context(), r.withClient(play))
-		r.permit = permit
+		if !r.permit.MayRead(r.Stream) { // a further check may be for another stream
+			r.permit = permit
+		}
 		if err == nil && play.Permit == nil && play.Stream == r.Stream {
 			r.asked = permit
 		}
@@ -220,7 +223,7 @@ func (r *Viewer) NotePlayed() {
 func (r *Viewer) CheckFile() error {
 	if r.IsLinked() {
 		play := r.PlayRequest(r.Stream)
-		play.Permit = proxy.LinkPermit(r.Stream) // the rules still check the viewer's network
+		play.Permit = permits.Link(r.Stream) // the rules still check the viewer's network
 		err := r.authorize(play)
 		if err != nil {
 			return err

@@ -12,6 +12,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/gate/access"
+	"srsx/proxy/gate/permits"
 	"srsx/proxy/http/hls/link"
 	"srsx/proxy/http/hls/route"
 	"srsx/proxy/session/viewerid"
@@ -27,6 +28,7 @@ type Gate struct {
 	CORS     *http1.CORS
 	// Authorize decides on requests beyond what their session was admitted for. Default: nothing is guarded.
 	Authorize func(context.Context, proxy.Request) (*proxy.Permit, error)
+	Doubts    Doubts              // may be nil
 	Rules     Rules               // may be nil
 	Played    func(proxy.Request) // hears once of each viewer that gets a list of segments; may be nil
 	// Audience says which viewers may play a stream while viewers need permission. Default: [access.Guests].
@@ -52,7 +54,7 @@ func (g *Gate) Start(streams *route.Streams, handoffs Handoffs, hold time.Durati
 	}
 
 	if g.Authorize == nil {
-		g.Authorize = func(context.Context, proxy.Request) (*proxy.Permit, error) { return proxy.UnguardedPermit(), nil }
+		g.Authorize = func(context.Context, proxy.Request) (*proxy.Permit, error) { return permits.Unguarded(), nil }
 	}
 
 	g.Streams = streams
@@ -69,7 +71,7 @@ func (g *Gate) Viewer(file route.File) Viewer {
 	}
 
 	if !file.HasGuard {
-		viewer.permit = proxy.UnguardedPermit()
+		viewer.permit = permits.Unguarded()
 	} else if g.Rules != nil && !file.Hinted && file.IsStored() && g.Rules.IsPublic(file.URL.Path) {
 		viewer.isPublic = true
 		viewer.HasGuard = false
@@ -80,7 +82,7 @@ func (g *Gate) Viewer(file route.File) Viewer {
 
 // OwnViewer returns this peer itself as the viewer of a file that it has listed.
 func (g *Gate) OwnViewer(file route.File) Viewer {
-	return Viewer{File: file, gate: g, permit: proxy.PullPermit(file.Stream)}
+	return Viewer{File: file, gate: g, permit: permits.Pull(file.Stream)}
 }
 
 // Refuse returns the handler for a file that step 1 has refused. Only a viewer with permission learns that no stream

@@ -35,6 +35,7 @@ const (
 	AfterShow                   // they were allowed after its end, which is enough for a recording
 	ToPull                      // an edge has got a playlist while the show was on air
 	ByOrigin                    // the origin has sent a playlist to this user agent
+	InDoubt                     // the parameters have passed as new ones, while this peer could not tell the show
 	Played                      // the parameters have brought a list of segments
 )
 

@@ -69,6 +69,8 @@ type Rules interface {
 	// Revocable returns the credential in a viewer's query that can be revoked, or "".
 	Revocable(query string) string
 	CheckLink(proxy.Request) error
+	// GrantLink is CheckLink by this peer's own rules, with the grant.
+	GrantLink(proxy.Request) (proxy.Grant, error)
 	// IsPublic reports whether all clients may get the file at a path.
 	IsPublic(file string) bool
 	// NeedsStreamKey reports whether stream keys guard the viewers of a stream.

@@ -10,6 +10,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/edge"
+	"srsx/proxy/gate/permits"
 	"srsx/proxy/http/hls/link"
 	"srsx/proxy/transport/http1"
 )
@@ -64,7 +65,7 @@ func (g *Gate) EnterPull(ctx context.Context, stream lb.Stream, client netip.Add
 
 	return g.enter(ctx, key, Visitor{}, g.isUsable, func(ctx context.Context, _ *proxy.Slot) (proxy.Session, error) {
 		return cmp.Or(g.Upstream, g.Opener).Open(ctx, proxy.Request{
-			Stream: stream, Protocol: lb.HTTP, Kind: proxy.KindPull, Client: client, Permit: proxy.PullPermit(stream), Movable: true, Primary: true,
+			Stream: stream, Protocol: lb.HTTP, Kind: proxy.KindPull, Client: client, Permit: permits.Pull(stream), Movable: true, Primary: true,
 		})
 	})
 }

@@ -12,6 +12,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/gate/permits"
 	"srsx/proxy/meter"
 	"srsx/proxy/transport/http1"
 )
@@ -32,7 +33,7 @@ func (*fakeSession) Dial(context.Context) (net.Conn, error) { return nil, proxy.
 
 func (*fakeSession) Unreachable(context.Context, lb.Origin, error) error { return proxy.ErrUnreachable }
 
-func (*fakeSession) Permit() *proxy.Permit                  { return proxy.UnguardedPermit() }
+func (*fakeSession) Permit() *proxy.Permit                  { return permits.Unguarded() }
 func (*fakeSession) Meter() *meter.Session                  { return &meter.Session{} }
 func (*fakeSession) NoteFailure(error)                      {}
 func (*fakeSession) AddLogin(context.Context, string) error { return nil }

@@ -6,6 +6,7 @@ import (
 	"net/http"
 
 	"srsx/proxy"
+	"srsx/proxy/gate/permits"
 	"srsx/proxy/http/hls/route"
 	"srsx/proxy/transport/http1"
 )
@@ -146,7 +147,7 @@ func (r *Viewer) open(ctx context.Context, play proxy.Request, slot *proxy.Slot)
 	// The address was admitted with these very parameters, and a hook may accept a token only once.
 	// Safari, for one, loads a playlist and then hands it to a player with another user agent.
 	play.Spelling = proxy.Spelling{}
-	play.Permit = proxy.LinkPermit(play.Stream)
+	play.Permit = permits.Link(play.Stream)
 	return opener.Open(ctx, r.withClient(play))
 }
 
@@ -181,7 +182,7 @@ func (r *Viewer) firstRequest() (play proxy.Request, coversFile bool) {
 		// A fresh hint proves that a peer has admitted the viewer. Its URL may have no token.
 		play = r.PlayRequest(r.Stream)
 		if r.Hint.Fresh && !r.predatesGuard() {
-			play.Permit = proxy.LinkPermit(r.Stream)
+			play.Permit = permits.Link(r.Stream)
 		}
 
 		return play, false

@@ -11,6 +11,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/gate/permits"
 	"srsx/proxy/http/httpstream"
 	"srsx/proxy/origin/kind"
 	"srsx/test/kit/httpporttest"
@@ -86,7 +87,7 @@ func TestPlaylistIsFoundAtItsOtherAddress(t *testing.T) {
 				if r.Permit == nil {
 					questions.Add(1)
 				}
-				return proxy.UnguardedPermit(), nil
+				return permits.Unguarded(), nil
 			}
 		}
 

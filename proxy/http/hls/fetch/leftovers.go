@@ -287,7 +287,7 @@ func (r *reader) withinShow(ctx context.Context, text []byte, file *url.URL) []b
 
 // ReadStatic returns that part of a playlist in this peer's own folder. It waits for a segment as a poll does.
 func (f *Fetcher) ReadStatic(ctx context.Context, permit *proxy.Permit, files fs.FS, name string, stream lb.Stream, of show.Show) ([]byte, error) {
-	permit.RequireViewer()
+	permit.RequireViewer(stream)
 
 	own := period{Show: of, fetcher: f, stream: stream, file: &url.URL{Path: "/" + name}}
 

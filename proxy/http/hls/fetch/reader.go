@@ -10,7 +10,7 @@ import (
 
 	"srsx/lb"
 	"srsx/lb/jobs"
-	"srsx/proxy"
+	"srsx/proxy/gate/permits"
 	"srsx/proxy/http/hls/admit"
 	"srsx/proxy/http/hls/link"
 	"srsx/proxy/http/hls/store"
@@ -30,7 +30,7 @@ type reader struct {
 
 // readerLike returns a reader that probes with the header of another request.
 func (f *Fetcher) readerLike(out *http1.OriginRequest, at lb.Origin) *reader {
-	return &reader{Listing: store.Listing{Source: admit.Source{Permit: proxy.ProbePermit(), URL: *out.URL, Host: out.Host, Header: out.Header}, Origin: at}, fetcher: f}
+	return &reader{Listing: store.Listing{Source: admit.Source{Permit: permits.Probe(), URL: *out.URL, Host: out.Host, Header: out.Header}, Origin: at}, fetcher: f}
 }
 
 // list returns the origin's media playlist or its substitute, or nil if a handoff can use neither.

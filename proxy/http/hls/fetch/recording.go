@@ -77,7 +77,7 @@ func (r *recording) take(ctx context.Context) {
 	next := &r.files[r.loaded]
 	r.loaded++
 
-	item := next.file.Open(ctx, r.Permit)
+	item := next.file.Open(ctx, r.Permit, r.Tracked.Stream)
 	if item == nil {
 		return
 	}

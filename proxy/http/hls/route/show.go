@@ -19,6 +19,9 @@ type ShowRef struct {
 	listed show.ID // in the link of a segment, whose name may no longer tell its stream
 }
 
+// Stream returns the stream of those shows. It is zero for the link of a segment, and for a file that is not guarded.
+func (of ShowRef) Stream() lb.Stream { return of.stream }
+
 // LatestShow returns the latest of those shows, which may be zero.
 func (s *Streams) LatestShow(of ShowRef) show.Show {
 	freeze.Await()
@@ -27,10 +30,10 @@ func (s *Streams) LatestShow(of ShowRef) show.Show {
 		return s.Shows.Find(of.listed)
 	}
 
-	latest := s.Shows.Latest(of.stream)
-	latest.IsOver = latest.IsOver && (!s.IsPublished(of.stream) || s.Shows.IsClosed(of.stream))
+	latest := s.Shows.RecordOf(of.stream)
+	latest.IsOver = latest.IsOver && (!s.IsPublished(of.stream) || latest.Phase == show.Closed)
 
-	return latest
+	return latest.Show
 }
 
 // HasShow reports whether a show of a stream is known, even one that is over.

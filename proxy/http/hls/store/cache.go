@@ -93,9 +93,9 @@ func (c *Cache) Costs(streamOf func(meta any) lb.Stream) map[lb.Stream]int64 {
 // no readers left. previous is the metadata of the expired item with that key, or nil.
 type Fetch func(ctx context.Context, item *Item, previous any) error
 
-// Get returns a fresh or arriving item, or else starts a fetch. The caller must Release the item.
-func (c *Cache) Get(ctx context.Context, permit *proxy.Permit, key string, fetch Fetch) (item *Item, found bool) {
-	permit.RequireViewer()
+// Get returns a fresh or arriving item, or else starts a fetch, for a viewer of a stream. The caller must Release the item.
+func (c *Cache) Get(ctx context.Context, permit *proxy.Permit, of lb.Stream, key string, fetch Fetch) (item *Item, found bool) {
+	permit.RequireViewer(of)
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -121,8 +121,8 @@ func (c *Cache) Get(ctx context.Context, permit *proxy.Permit, key string, fetch
 }
 
 // Find returns a complete item, even an expired one. The caller must Release it.
-func (c *Cache) Find(permit *proxy.Permit, key string) (item *Item, found bool) {
-	permit.RequireViewer()
+func (c *Cache) Find(permit *proxy.Permit, of lb.Stream, key string) (item *Item, found bool) {
+	permit.RequireViewer(of)
 
 	return c.find(key)
 }

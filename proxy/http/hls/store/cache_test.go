@@ -15,7 +15,8 @@ import (
 	"time"
 	"weak"
 
-	"srsx/proxy"
+	"srsx/lb"
+	"srsx/proxy/gate/permits"
 	"srsx/proxy/http/hls/store"
 	"srsx/test/kit/waittest"
 )
@@ -48,7 +49,7 @@ func fixed(text string, fresh time.Duration) store.Fetch {
 // read gets an item and reads all of it.
 func read(t *testing.T, c *items, name string, fetch store.Fetch) (text string, found bool, err error) {
 	t.Helper()
-	i, found := c.Get(t.Context(), proxy.UnguardedPermit(), name, fetch)
+	i, found := c.Get(t.Context(), permits.Unguarded(), lb.Stream{}, name, fetch)
 	defer i.Release()
 	_, err = i.Wait(t.Context())
 	if err != nil {
@@ -87,7 +88,7 @@ func TestOneFetchServesAll(t *testing.T) {
 			begun.Add(readers)
 			for range readers {
 				reading.Go(func() {
-					i, _ := c.Get(t.Context(), proxy.UnguardedPermit(), "a", fetch)
+					i, _ := c.Get(t.Context(), permits.Unguarded(), lb.Stream{}, "a", fetch)
 					defer i.Release()
 					if what, err := i.Wait(t.Context()); what != "what" || err != nil {
 						t.Errorf("Wait = %q, %v", what, err)
@@ -167,7 +168,7 @@ func TestItemReleasesTheFirstContext(t *testing.T) {
 	c := open(t, store.Space{Size: roomy})
 	connection := new([1 << 10]byte)
 	there := weak.Make(connection)
-	i, _ := c.Get(context.WithValue(t.Context(), key{}, connection), proxy.UnguardedPermit(), "a", fixed("x", time.Hour))
+	i, _ := c.Get(context.WithValue(t.Context(), key{}, connection), permits.Unguarded(), lb.Stream{}, "a", fixed("x", time.Hour))
 	if _, err := io.ReadAll(i.NewReader(t.Context())); err != nil {
 		t.Fatal(err)
 	}
@@ -220,8 +221,8 @@ func TestFetchEndsWithItsLastReader(t *testing.T) {
 		return ctx.Err()
 	}
 	ctx, leave := context.WithCancel(t.Context())
-	first, _ := c.Get(ctx, proxy.UnguardedPermit(), "a", endless)
-	second, found := c.Get(t.Context(), proxy.UnguardedPermit(), "a", endless)
+	first, _ := c.Get(ctx, permits.Unguarded(), lb.Stream{}, "a", endless)
+	second, found := c.Get(t.Context(), permits.Unguarded(), lb.Stream{}, "a", endless)
 	leave()
 	first.Release()
 	if _, err := io.ReadAll(first.NewReader(ctx)); !errors.Is(err, context.Canceled) {
@@ -245,7 +246,7 @@ func TestSizeIsBounded(t *testing.T) {
 	text := string(make([]byte, one))
 	countCached := func() (count int) {
 		for n := range 100 {
-			if i, found := c.Get(t.Context(), proxy.UnguardedPermit(), strconv.Itoa(n), func(context.Context, *item, any) error { return io.EOF }); found {
+			if i, found := c.Get(t.Context(), permits.Unguarded(), lb.Stream{}, strconv.Itoa(n), func(context.Context, *item, any) error { return io.EOF }); found {
 				if _, err := i.Wait(t.Context()); err == nil {
 					count++
 				}
@@ -277,7 +278,7 @@ func TestReadersCannotFillTheCache(t *testing.T) {
 	text := string(make([]byte, one))
 	var slow []*item
 	for n := range 20 {
-		i, _ := c.Get(t.Context(), proxy.UnguardedPermit(), strconv.Itoa(n), fixed(text, time.Hour))
+		i, _ := c.Get(t.Context(), permits.Unguarded(), lb.Stream{}, strconv.Itoa(n), fixed(text, time.Hour))
 		slow = append(slow, i)
 		if b, err := io.ReadAll(i.NewReader(t.Context())); len(b) != one || err != nil {
 			t.Fatalf("item %d: %d bytes, %v", n, len(b), err)
@@ -321,7 +322,7 @@ func TestTooLongIsRefused(t *testing.T) {
 func TestReaderSeeks(t *testing.T) {
 	c := open(t, store.Space{Size: roomy})
 	for _, text := range []string{"0123456789", string(bytes.Repeat([]byte("0123456789"), 10_000))} {
-		i, _ := c.Get(t.Context(), proxy.UnguardedPermit(), strconv.Itoa(len(text)), fixed(text, time.Hour))
+		i, _ := c.Get(t.Context(), permits.Unguarded(), lb.Stream{}, strconv.Itoa(len(text)), fixed(text, time.Hour))
 		if _, err := i.Wait(t.Context()); err != nil {
 			t.Fatal(err)
 		}
@@ -344,7 +345,7 @@ func TestReaderSeeks(t *testing.T) {
 func TestCompleteItemIsFoundAtOnce(t *testing.T) {
 	c := open(t, store.Space{Size: roomy})
 	returns := make(chan struct{})
-	i, _ := c.Get(t.Context(), proxy.UnguardedPermit(), "part", func(ctx context.Context, i *item, was any) error {
+	i, _ := c.Get(t.Context(), permits.Unguarded(), lb.Stream{}, "part", func(ctx context.Context, i *item, was any) error {
 		err := fixed("text", time.Hour)(ctx, i, was)
 		<-returns
 		return errors.Join(err, ctx.Err())
@@ -354,7 +355,7 @@ func TestCompleteItemIsFoundAtOnce(t *testing.T) {
 		t.Fatal(err)
 	}
 	i.Release()
-	i, found := c.Find(proxy.UnguardedPermit(), "part")
+	i, found := c.Find(permits.Unguarded(), lb.Stream{}, "part")
 	close(returns)
 	if !found {
 		t.Fatal("the item is not there")
@@ -378,7 +379,7 @@ func TestRenameReplacesAnItem(t *testing.T) {
 		t.Fatalf("%q, %v", text, err)
 	}
 	for {
-		i, found := c.Find(proxy.UnguardedPermit(), "newest")
+		i, found := c.Find(permits.Unguarded(), lb.Stream{}, "newest")
 		if !found {
 			t.Fatal("nothing has the name")
 		}
@@ -391,7 +392,7 @@ func TestRenameReplacesAnItem(t *testing.T) {
 			break
 		}
 	}
-	if _, found := c.Find(proxy.UnguardedPermit(), "second"); found {
+	if _, found := c.Find(permits.Unguarded(), lb.Stream{}, "second"); found {
 		t.Error("the former name still leads to it")
 	}
 }
@@ -401,7 +402,7 @@ func TestRenameReplacesACompleteItemDuringItsFetch(t *testing.T) {
 	c := open(t, store.Space{Size: roomy})
 	returns := make(chan struct{})
 	defer close(returns)
-	refused, _ := c.Get(t.Context(), proxy.UnguardedPermit(), "newest", func(_ context.Context, i *item, _ any) error {
+	refused, _ := c.Get(t.Context(), permits.Unguarded(), lb.Stream{}, "newest", func(_ context.Context, i *item, _ any) error {
 		err := i.Begin("refused", 0, time.Hour)
 		<-returns
 		return err
@@ -416,7 +417,7 @@ func TestRenameReplacesACompleteItemDuringItsFetch(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
-	i, found := c.Find(proxy.UnguardedPermit(), "newest")
+	i, found := c.Find(permits.Unguarded(), lb.Stream{}, "newest")
 	if !found {
 		t.Fatal("nothing has the name")
 	}

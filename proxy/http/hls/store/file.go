@@ -86,12 +86,12 @@ func (f *File) Size() int {
 
 // Open waits for the body, which the caller must release. It returns nil if the download has failed, the store
 // has needed the room, or ctx ends.
-func (f *File) Open(ctx context.Context, permit *proxy.Permit) *Item {
+func (f *File) Open(ctx context.Context, permit *proxy.Permit, of lb.Stream) *Item {
 	if !f.await(ctx) {
 		return nil
 	}
 
-	item, _ := f.store.Cache.Find(permit, f.item)
+	item, _ := f.store.Cache.Find(permit, of, f.item)
 
 	return item
 }

@@ -7,7 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"srsx/proxy"
+	"srsx/lb"
+	"srsx/proxy/gate/permits"
 	"srsx/proxy/http/hls/store"
 	"srsx/test/kit/proxytest"
 )
@@ -25,7 +26,7 @@ func TestKeysAndMetadataCountTowardsTheSize(t *testing.T) {
 			proxytest.RetainsAtMost(t, 4*size, c, func() {
 				for n := range 200 { // three times the limit
 					key := strconv.Itoa(n) + strings.Repeat("k", sizes.key)
-					i, _ := c.Get(t.Context(), proxy.UnguardedPermit(), key, func(_ context.Context, i *store.Item, _ any) error {
+					i, _ := c.Get(t.Context(), permits.Unguarded(), lb.Stream{}, key, func(_ context.Context, i *store.Item, _ any) error {
 						return i.Begin(header(strings.Repeat("h", sizes.header)), 0, time.Hour)
 					})
 					if _, err := i.Wait(t.Context()); err != nil {

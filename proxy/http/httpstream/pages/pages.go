@@ -114,7 +114,7 @@ func (s *Server) Serve(w http.ResponseWriter, r Request) bool {
 	}
 
 	for _, origin := range s.candidates(permit.Grant().Stream, &play) {
-		if s.relay(w, permit, r, origin) {
+		if s.relay(w, permit, play.Stream, r, origin) {
 			return true
 		}
 	}
@@ -171,8 +171,8 @@ func (s *Server) candidates(admittedTo lb.Stream, play *proxy.Request) (origins 
 }
 
 // relay passes on the response of one origin, and reports whether there was one.
-func (s *Server) relay(w http.ResponseWriter, permit *proxy.Permit, r Request, origin lb.Origin) bool {
-	permit.RequireViewer()
+func (s *Server) relay(w http.ResponseWriter, permit *proxy.Permit, of lb.Stream, r Request, origin lb.Origin) bool {
+	permit.RequireViewer(of)
 
 	out, ok := s.requestTo(origin, r)
 	if !ok {
