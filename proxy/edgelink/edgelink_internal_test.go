@@ -39,7 +39,7 @@ type upstream struct {
 	conns   chan net.Conn
 	grant   proxy.Grant
 
-	isSilent                    atomic.Bool
+	isSilent, isInDoubt         atomic.Bool
 	asked, deciding, peak, left atomic.Int64
 	reported                    lb.EdgeReport
 }
@@ -107,7 +107,7 @@ func (u *upstream) LeaveAtEdge(uint64, proxy.Request, []lb.Stream, proxy.Usage) 
 
 func (*upstream) IsLocked(lb.Stream) bool { return false }
 
-func (*upstream) IsInDoubt(lb.Stream) bool { return false }
+func (u *upstream) IsInDoubt(lb.Stream) bool { return u.isInDoubt.Load() }
 
 func (u *upstream) AdmitAtEdge(_ context.Context, _ uint64, r proxy.Request) (proxy.Admitted, error) {
 	u.asked.Add(1)
@@ -150,7 +150,7 @@ func startEdge(t *testing.T, token string, own *group.Group, upstreams ...*upstr
 	c := NewClient(Config{
 		ID: "1", Name: own.Self().Name, Token: token, Group: own, Log: slog.New(slog.DiscardHandler),
 		Upstreams: func() []lb.OriginStatus { return origins }, Sessions: func() *sessions.Table { return table },
-		Guarded: func() []lb.Stream { return nil }, Lagging: func() []lb.Stream { return nil }, SetVHosts: func([]string) {},
+		Guarded: func() []lb.Stream { return []lb.Stream{viewer().Stream} }, Lagging: func() []lb.Stream { return nil }, SetVHosts: func([]string) {},
 		Dial: func(_ context.Context, endpoint string) (net.Conn, error) {
 			near, far := net.Pipe()
 			byEndpoint[endpoint].conns <- far
@@ -174,6 +174,29 @@ func viewer() proxy.Request {
 	}
 }
 
+func TestEdgeSharesTheDoubtOfItsUpstream(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		u := startUpstream(t, proxy.Grant{By: proxy.BySignature})
+		c := startEdge(t, secret, group.New("", "edge"), u)
+
+		for _, want := range []bool{false, true, false, true} {
+			u.isInDoubt.Store(want)
+			time.Sleep(3 * syncInterval)
+
+			if c.IsInDoubt(viewer().Stream) != want {
+				t.Errorf("upstream is in doubt: %t, but not so the edge", want)
+			}
+		}
+
+		u.isSilent.Store(true)
+		time.Sleep(time.Minute)
+
+		if c.IsInDoubt(viewer().Stream) {
+			t.Error("an edge without a link is in doubt, and would lose all its guests")
+		}
+	})
+}
+
 func TestCrowdAtAnEdgeCostsUpstreamLittle(t *testing.T) {
 	const crowd = 3000
 
@@ -185,11 +208,11 @@ func TestCrowdAtAnEdgeCostsUpstreamLittle(t *testing.T) {
 			var joining sync.WaitGroup
 			for range crowd {
 				joining.Go(func() {
-					_, hooked, err := c.Admit(t.Context(), 1, viewer())
+					admitted, err := c.Admit(t.Context(), 1, viewer())
 					if err != nil {
 						t.Error(err)
 					}
-					c.Left(1, viewer(), hooked, proxy.Usage{})
+					c.Left(1, viewer(), admitted.Hooked, proxy.Usage{})
 				})
 			}
 			joining.Wait()
@@ -199,7 +222,7 @@ func TestCrowdAtAnEdgeCostsUpstreamLittle(t *testing.T) {
 				t.Errorf("%s: %d questions, %d at once, and %d ends", basis, u.asked.Load(), u.peak.Load(), u.left.Load())
 			}
 
-			_, _, _ = c.Admit(t.Context(), 1, viewer())
+			_, _ = c.Admit(t.Context(), 1, viewer())
 			if u.asked.Load() != questions+1 {
 				t.Errorf("%s: a verdict has outlived its time", basis)
 			}
@@ -283,7 +306,7 @@ func TestEdgeFailsOverAndThenClosed(t *testing.T) {
 		}
 
 		first.isSilent.Store(true)
-		_, hooked, err := c.Admit(t.Context(), 1, viewer())
+		admitted, err := c.Admit(t.Context(), 1, viewer())
 		if err != nil || second.asked.Load() != 1 || c.CheckLink(viewer()) != nil {
 			t.Fatalf("during a failover: %v", err)
 		}
@@ -303,7 +326,7 @@ func TestEdgeFailsOverAndThenClosed(t *testing.T) {
 			t.Error("a long outage must end exactly the sessions that can be revoked")
 		}
 
-		c.Left(1, viewer(), hooked, proxy.Usage{})
+		c.Left(1, viewer(), admitted.Hooked, proxy.Usage{})
 		first.isSilent.Store(false)
 		time.Sleep(time.Minute)
 		if c.Ready(false) != nil || first.left.Load() != 1 {

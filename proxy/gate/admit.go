@@ -31,7 +31,7 @@ type verdict struct {
 func (v *verdict) permit(req *proxy.Request, asked lb.Stream) *proxy.Permit {
 	terms := mint.Terms{Kind: mint.Admitted, Grant: v.grant, Aliases: req.Aliases, Publish: req.Publish, Show: v.show.String()}
 
-	for _, name := range [...]lb.Stream{req.Stream, asked} {
+	for _, name := range [...]lb.Stream{req.Stream, asked, identify.Decoded(asked)} { // the rules go by the decoded name
 		if name != v.grant.Stream {
 			terms.Aliases = append(slices.Clip(terms.Aliases), name)
 		}

@@ -20,6 +20,7 @@ func TestDoubtRemovesOnlyTheSecondGround(t *testing.T) {
 		f.a.perform("key=anna")
 		old := f.ticket(time.Second)
 		expired := f.b.watch(old)
+		runsOut := time.Now().Add(time.Minute)
 		expiring := f.b.watch(f.ticket(time.Minute))
 		valid := f.b.watch(f.ticket(time.Hour))
 		time.Sleep(10 * time.Second)
@@ -33,7 +34,7 @@ func TestDoubtRemovesOnlyTheSecondGround(t *testing.T) {
 		_, err := f.b.open(proxy.Request{Query: old})
 		f.require("its reconnect", err, proxy.ErrForbidden)
 
-		time.Sleep(50 * time.Second)
+		time.Sleep(time.Until(runsOut) + show.AskInterval)
 		f.requireEnd("the guest whose ticket has run out in doubt", expiring, proxy.ErrNextShow)
 		f.requireEnd("the valid guest", valid, nil)
 		f.b.watch(f.ticket(time.Hour))

@@ -1,95 +1,87 @@
 package mutation
 
-// privateShows are bugs that give a guest another show, or keep the right encoder out.
+// privateShows are bugs that give a guest another show, or keep a valid client out.
 func privateShows() map[string]mutation {
-	takeovers := []string{"srsx/proxy/session/routing", "-run", "^TestGuardedShowHasOneEncoder$"}
-	orphans := []string{"srsx/proxy/session/routing", "-run", "ACrashHasInterrupted|FoundJustAfterAShow"}
+	routing := func(test string) []string { return []string{"srsx/proxy/session/routing", "-run", "^" + test + "$"} }
+	gate := func(test string) []string { return []string{"srsx/proxy/gate", "-run", "^" + test + "$"} }
 
 	return map[string]mutation{
 		"a private show ends with its owner": {
-			"proxy/session/routing/nextshow.go", "!mayBegin && s.isNewEncoder()", "false",
-			takeovers, "same show; want",
+			"proxy/gate/takeover.go", "!record.HasOtherEncoder(encoderOf(e))", "true",
+			routing("TestGuardedShowHasOneEncoder"), "same show; want",
 		},
 		"a private show cannot be taken over with a shared key": {
 			"proxy/session/routing/evict.go", "returning.rivalSilence > 0", "false",
-			takeovers, "while the first sends: same show",
+			routing("TestGuardedShowHasOneEncoder"), "while the first sends: same show",
 		},
 		"a private show outlasts new ICE credentials": {
-			"proxy/session/routing/evict.go", `key == "ice-ufrag" || `, "",
-			takeovers, "the same at an edge",
+			"proxy/gate/credentials.go", `key == "ice-ufrag" || `, "",
+			routing("TestGuardedShowHasOneEncoder"), "the same at an edge",
 		},
 		"a private show is not owned by a wrong password": {
-			"proxy/session/routing/nextshow.go", "s.Grant().IsAuthenticated()", "true",
-			[]string{"srsx/proxy/session/routing", "-run", "^TestWrongPasswordDoesNotOwnAShow$"},
-			"another encoder has this guarded show",
-		},
-		"a private show stays closed after a crash": {
-			"proxy/session/routing/orphans.go", "g.shows.HasOpenFeed(stream)", "false",
-			orphans, "a guest after the restart",
-		},
-		"a private show is not found again at its origin": {
-			"proxy/session/routing/orphans.go", "placement.Found()", "false",
-			orphans, "a guest of the orphan",
+			"proxy/gate/encoder.go", "e.Grant().IsAuthenticated()", "true",
+			routing("TestWrongPasswordDoesNotOwnAShow"), "another encoder has this guarded show",
 		},
 		"a private show has one password": {
-			"proxy/session/routing/takeover.go", "!s.hasBegunShow", "false",
-			[]string{"srsx/proxy/session/routing", "-run", "^TestLatePasswordTellsEncodersApart$"},
-			"another password continues",
-		},
-		"a private show is not taken over after a freeze": {
-			"proxy/session/routing/ownshow.go", "r.config.PublishersAt == nil", "true",
-			[]string{"srsx/proxy/session/routing", "-run", "^TestThawedPeerConnectsNoEncoderOfAPastShow$"},
-			"a further connection",
+			"proxy/gate/encoder.go", "!c.hasBegunShow && ", "false && ",
+			routing("TestLatePasswordTellsEncodersApart"), "another password continues",
 		},
 		"a private show ends the encoder of the last": {
-			"proxy/session/routing/ownshow.go", "own.Start() < latest.Start()", "own+latest == `-`",
-			[]string{"srsx/proxy/session/routing", "-run", "^TestConnectedEncoderEndsWithItsShow$"},
-			"after its acceptance",
+			"proxy/gate/encoder.go", "showIn(e).ID.Start() >= latest.ID.Start()", "true",
+			routing("TestConnectedEncoderEndsWithItsShow"), "after its acceptance",
 		},
-		"a private show does not begin at a peer that works alone": {
-			"proxy/session/routing/fence.go", "r.config.ServesAlone && r.config.Shows.IsGuarded(stream)", "false",
-			[]string{"srsx/proxy/session/routing", "-run", "^TestPeerThatWorksAloneTakesNoGuardedEncoder$"},
-			"the first show",
+		"a private show tells addresses apart": {
+			"proxy/gate/credentials.go", "req.Client.Addr().String()", `""`,
+			gate("TestEncodersWithoutCredentialsAreToldApartByTheirAddress"), "the show goes on: true",
 		},
 		"a private show of an unknown encoder is not continued": {
-			"proxy/session/routing/takeover.go", "r.config.Shows.HasUnknownEncoder(s.Request.Stream)", "false",
-			[]string{"srsx/proxy/session/routing", "-run", "^TestNoEncoderContinuesTheShowOfAnUnknownOne$"},
-			"follows",
-		},
-		"a private show does not outlast a long standstill": {
-			"proxy/session/routing/grace.go", " && !s.hasStoodStill()", "",
-			[]string{"srsx/proxy/session/routing", "-run", "^TestEncoderHasNoGraceAfterAStandstill$"},
-			"the graces are",
-		},
-		"a private show has no break from a peer's waking": {
-			"proxy/session/routing/standstill.go", "isRecent && began.Before(missedAt)", "isRecent && began.IsZero()",
-			[]string{"srsx/proxy/session/routing", "-run", "^TestStandstillCountsAsACrash$"},
-			"longer than a break",
-		},
-		"a private show is not continued by an encoder that has waited through a standstill": {
-			"proxy/session/routing/nextshow.go", "r.mayHaveSleptThroughEnd(ctx, stream)", "false",
-			[]string{"srsx/proxy/session/routing", "-run", "^TestEncoderThatWaitsThroughAStandstillBeginsAShow$"},
-			"refused",
+			"proxy/gate/show/record.go", `return r.ID != ""`, "return false",
+			gate("TestNoEncoderContinuesTheShowOfAnUnknownOne"), "may be anyone",
 		},
 		"a private show that was given up does not go on": {
-			"proxy/session/routing/nextshow.go", "r.isGivenUp(stream)", "false",
-			[]string{"srsx/proxy/session/routing", "-run", "^TestShowThatThePeersHaveGivenUpDoesNotGoOn$"},
-			"after 1m30s",
+			"proxy/gate/takeover.go", " && !isGivenUp", " && (isGivenUp || true)",
+			gate("TestShowThatThePeersHaveGivenUpDoesNotGoOn"), "the show goes on",
 		},
-		"a private show outlasts a day": {
-			"proxy/gate/show/rows.go", "> memory/2", "> memory*2",
-			[]string{"srsx/proxy/gate/show", "-run", "^TestShowOnAirOutlastsThatDay$"},
-			"after 26 hours",
+		"a private show does not outlast an outage": {
+			"proxy/gate/contact.go", "c.outageAt = now", "_ = now",
+			gate("TestNoShowGoesOnAfterALongOutage"), "after 1m0s",
 		},
-		"a private show is checked again after a wait for its origin": {
-			"proxy/session/routing/router.go", ", r.checkFence(&s.Entry)", "",
-			[]string{"srsx/proxy/session/routing", "-run", "^TestGuestThatHasWaitedMeetsTheFenceAgain$"},
-			"the guest: <nil>",
+		"a private show does not outlast a long freeze": {
+			"proxy/gate/thaw.go", "g.restartShows(ctx, all)", "_ = all",
+			gate("TestReviewAfterAFreezeLeavesOnlyGuestsWithAGround"), "a long freeze",
+		},
+		"a private show is not proved by a frozen encoder": {
+			"proxy/gate/encoder.go", "g.isThawing.Load()", "false",
+			gate("TestReviewAfterAFreezeLeavesOnlyGuestsWithAGround"), "a member is missing",
 		},
 		"a private show does not wait in the sockets of a frozen peer": {
-			"proxy/session/routing/thaw.go", "s.ctx.Err() != nil", "s == nil",
-			[]string{"srsx/proxy/session/routing", "-run", "^TestReviewAfterAFreezeWaitsForTheGuestsOfAPastShow$"},
-			"the guest's session is open",
+			"proxy/gate/thaw.go", "e.Owner.Context().Err() != nil", "false",
+			gate("TestReviewAfterAFreezeWaitsUntilAGuestIsGone"), "the guest's session is open",
+		},
+		"a private show loses the guests that expire in doubt": {
+			"proxy/gate/doubt.go", " || terms.Grant.HasExpired()", "",
+			gate("TestDoubtRemovesOnlyTheSecondGround"), "has run out in doubt",
+		},
+		"a private show takes no expired guest in doubt": {
+			"proxy/gate/doubt.go", "g.DoubtSince(ctx, req.Stream).IsZero()", "true",
+			gate("TestDoubtRemovesOnlyTheSecondGround"), "its reconnect",
+		},
+		"a private show keeps its guests beside a dead peer": {
+			"proxy/gate/show/members.go", "delete(open, id.key())", "_ = id",
+			gate("TestExpiredGuestStaysWhileItsShowIsKnown"), "not admitted to the next show",
+		},
+		"a private show is asked about again after a reconnect": {
+			"proxy/gate/doubt.go", "g.watch.Ask(shared, stream)", "_ = shared",
+			gate("TestGuestThatComesBackToItsOriginNeedsANewAnswer"), "after its show",
+		},
+		"a private show holds back keys that may be revoked": {
+			"proxy/gate/cutoff.go", "g.shows.HasUnloggedEncoder(stream)", "false",
+			gate("TestCutOffPeerThatSeesAnotherPublisherHoldsBackStreamKeys"), "another at this peer",
+		},
+		"a private show outlasts a day": {
+			"proxy/gate/show/phases.go", "> memory/2", "> memory*2",
+			[]string{"srsx/proxy/gate/show", "-run", "^TestShowOnAirOutlastsThatDay$"},
+			"after 26 hours",
 		},
 		"a private show has its own pull": {
 			"proxy/edge/pulls.go", "entry.mayHaveOtherShow(req.show)", "false",

@@ -8,6 +8,7 @@ import (
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -19,17 +20,15 @@ import (
 )
 
 // openVenueWithBadLine has an edge without a token. While isBad is set, its questions for the show get the given answer.
-func openVenueWithBadLine(t *testing.T, answer func(http.ResponseWriter)) (v *venue, isBad *atomic.Bool, failures *atomic.Int32) {
+func openVenueWithBadLine(t *testing.T, answer func(http.ResponseWriter)) (v *venue, isBad *atomic.Bool) {
 	t.Helper()
 
 	v = openVenue(t, startStage(t), 0, "proxy", byTickets)
 	isBad = new(atomic.Bool)
-	failures = new(atomic.Int32)
 
 	forward := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: v.proxy.HTTP})
 	line := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == show.Path && isBad.Load() {
-			failures.Add(1)
 			answer(w)
 
 			return
@@ -52,13 +51,13 @@ func openVenueWithBadLine(t *testing.T, answer func(http.ResponseWriter)) (v *ve
 		return readiness == http.StatusOK
 	})
 
-	return v, isBad, failures
+	return v, isBad
 }
 
 func TestGuestIsCheckedAgainIfUpstreamHadNotNamedItsShow(t *testing.T) {
 	t.Parallel()
 
-	v, isBad, _ := openVenueWithBadLine(t, func(w http.ResponseWriter) { w.WriteHeader(http.StatusNotFound) })
+	v, isBad := openVenueWithBadLine(t, func(w http.ResponseWriter) { w.WriteHeader(http.StatusNotFound) })
 	v.proxy = v.front // the edge then knows that the stream is on air, and nothing else
 	v.beginShow(v.encoderKey)
 
@@ -74,24 +73,62 @@ func TestGuestIsCheckedAgainIfUpstreamHadNotNamedItsShow(t *testing.T) {
 	v.judge()
 }
 
-func TestNewGuestWaitsUntilUpstreamNamesTheShowAgain(t *testing.T) {
+func TestEdgeInDoubtKeepsOnlyTheValidGuests(t *testing.T) {
 	t.Parallel()
 
-	v, isBad, failures := openVenueWithBadLine(t, func(w http.ResponseWriter) { w.WriteHeader(http.StatusBadGateway) })
-	v.beginShow(v.encoderKey)
-	v.seat("flv", v.pass(time.Hour), 1, 1)
-	v.judge()
+	for name, answer := range map[string]func(http.ResponseWriter){
+		"upstream is silent":   func(w http.ResponseWriter) { w.WriteHeader(http.StatusBadGateway) },
+		"upstream is in doubt": func(w http.ResponseWriter) { w.Header().Set(show.DoubtField, "1") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 
-	isBad.Store(true)
-	guest := v.seat("flv", v.pass(time.Hour), 1, 1)
-	waittest.Eventually(t, "the edge asks again", func() bool { return failures.Load() >= 5 })
+			v, isBad := openVenueWithBadLine(t, answer)
+			v.beginShow(v.encoderKey)
+			v.seat("flv", v.pass(time.Hour), 1, 1)
+			v.seatBriefly("flv")
+			valid := v.openPlaylist(time.Hour)
+			expiring := v.openPlaylist(2 * time.Second)
+			waittest.Eventually(t, "the short passes expire", func() bool { return time.Now().After(v.expiry) })
+			waittest.Eventually(t, "an expired guest keeps a known show", func() bool { return v.statusOf(expiring) == http.StatusOK })
 
-	if len(guest.shows()) > 0 {
-		t.Error("the guest is admitted to a show that the edge does not know")
+			isBad.Store(true)
+			countCuts := func() int { return len(v.front.Log.Lines("session ended", "cannot tell whether its show")) }
+			waittest.Eventually(t, "the expired guest is disconnected", func() bool { return countCuts() > 0 })
+
+			v.seat("flv", v.pass(time.Hour), 1, 1)
+			v.judge()
+
+			if got := []int{v.statusOf(valid), v.statusOf(expiring)}; !slices.Equal(got, []int{http.StatusOK, http.StatusForbidden}) {
+				t.Errorf("a valid and an expired guest get %v for their playlists", got)
+			}
+
+			isBad.Store(false)
+			waittest.Eventually(t, "the expired guest is back in its show", func() bool { return v.statusOf(expiring) == http.StatusOK })
+		})
 	}
+}
 
-	isBad.Store(false)
-	v.judge()
+// openPlaylist returns the address that a new guest has loaded. On a slow machine, that needs a longer pass.
+func (v *venue) openPlaylist(valid time.Duration) (link string) {
+	waittest.Eventually(v.t, "a guest gets a playlist", func() bool {
+		if valid < time.Hour {
+			v.expiry = slices.MaxFunc([]time.Time{v.expiry, time.Now().Add(valid + time.Second)}, time.Time.Compare)
+		}
+
+		link = "/live/room.m3u8?" + v.pass(valid)
+		valid += time.Second
+
+		return v.statusOf(link) == http.StatusOK
+	})
+
+	return link
+}
+
+func (v *venue) statusOf(link string) int {
+	status, _ := (&agenttest.Peer{System: v.front.HTTP}).Local().Call(v.t, http.MethodGet, link, "")
+
+	return status
 }
 
 // An upstream that is cut off names the last show, and lets the pull wait until it has the next one.
@@ -99,7 +136,7 @@ func TestExpiredGuestCannotReconnectToAShowThatBeginsMeanwhile(t *testing.T) {
 	t.Parallel()
 
 	longAgo := fmt.Sprintf("00.%x", 1<<48+time.Now().Add(-time.Hour).UnixMilli())
-	v, isBad, _ := openVenueWithBadLine(t, func(w http.ResponseWriter) { _, _ = io.WriteString(w, longAgo) })
+	v, isBad := openVenueWithBadLine(t, func(w http.ResponseWriter) { _, _ = io.WriteString(w, longAgo) })
 	v.beginShow(v.encoderKey)
 	guest := v.seatBriefly("flv")
 

@@ -84,7 +84,7 @@ type Config struct {
 	HooksOnUnpublish []string `env:"PROXY_HOOKS_ON_UNPUBLISH" as:"hook-urls" reload:"true" help:"URLs that hear of each publisher's end"`
 	HooksOnStop      []string `env:"PROXY_HOOKS_ON_STOP" as:"hook-urls" reload:"true" help:"URLs that hear of each viewer's end"`
 
-	ServeAlone     bool          `flag:"serve-alone" env:"PROXY_SERVE_ALONE" default:"false" help:"without a majority, or without Redis, still serve this peer's encoders and their viewers, but begin no guarded show; for two hosts; set it on all peers"`
+	ServeAlone     bool          `flag:"serve-alone" env:"PROXY_SERVE_ALONE" default:"false" help:"without a majority, or without Redis, still serve this peer's encoders and their viewers; for two hosts; set it on all peers"`
 	ReadyGrace     time.Duration `flag:"ready-grace" env:"PROXY_READY_GRACE" default:"15s" help:"time without a majority, or without Redis, before /readyz fails; 0: never"`
 	PrivateOrigins bool          `flag:"private-origins" env:"PROXY_PRIVATE_ORIGINS" default:"false" reload:"true" help:"say that a firewall of your own lets only the peers reach the origins, which srsx doctor cannot test"`
 

@@ -91,7 +91,7 @@ func (b builder) peerRemoval(synopsis, help string, do action) *cli.Command {
 		if alive && c.isInteractive() {
 			c.note("%s", warning)
 		} else if c.isInteractive() {
-			c.note("a peer that is only cut off looks dead too; power its host off first, or private shows can get mixed")
+			c.note("a peer that is only cut off looks dead too; power its host off first, or expired tickets can open the next show")
 		}
 		if err := c.confirm(ctx); err != nil {
 			return err

@@ -124,9 +124,9 @@ func guardedBy(rules ...access.Rule) func(*httpstream.Config) {
 		gate := routing.New(balancer, routing.Config{Access: guard})
 
 		c.Opener = ruled{c.Opener, gate}
-		c.Authorize = gate.Authorize
+		c.Authorize = gate.Gate.Authorize
 		c.Rules = guard
-		c.Audience = gate.Audience
+		c.Audience = gate.Gate.Audience
 		c.Guarded = func() bool { return true }
 	}
 }

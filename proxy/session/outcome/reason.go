@@ -44,8 +44,7 @@ func explain(r Reason) (text, do string) {
 	case Undecided:
 		return "no origin is chosen in time", "start any missing peer, or check the disk and the network of the leader, or Redis; run srsx doctor"
 	case UnknownShow:
-		return "a private show cannot be told from the last one",
-			`start any missing peer; "client refused" in that peer's log names the cause, such as the last encoder or an origin without an API`
+		return "a peer that is cut off holds back stream keys, which may be revoked", "bring the majority or Redis back, or set -serve-alone"
 	case Limit:
 		return "a limit is reached", "raise it in the section limits, or add a peer or an edge"
 	case NoDecision:

@@ -239,3 +239,5 @@ func (f *fakeBalancer) Origins() (all []lb.OriginStatus) {
 }
 
 func (*fakeBalancer) Displace(context.Context, lb.Lease, lb.Want) error { return lb.ErrNoOrigin }
+
+func (*fakeBalancer) Decisive() error { return nil }

@@ -58,10 +58,10 @@ func TestNoReaderPassesDuringAReview(t *testing.T) {
 	var jumped atomic.Int64
 
 	d := &detector{now: func() time.Time { return time.Unix(jumped.Load(), 0) }}
-	d.add(new(func() {
+	d.add(new(Review(func(time.Duration) {
 		time.Sleep(10 * time.Millisecond) // lets the others come
 		hasReviewed.Store(true)
-	}))
+	})))
 	jumped.Add(60)
 
 	passed := make(chan bool)

@@ -229,5 +229,13 @@ func (r *Viewer) CheckFile() error {
 			return err
 		}
 	}
-	return r.checkAccess()
+
+	err := r.checkAccess()
+	if err != nil || r.permit.MayRead(r.Stream) {
+		return err
+	}
+
+	play, _ := r.firstRequest() // the file's name has led to another stream than its hint
+
+	return r.authorize(play)
 }
