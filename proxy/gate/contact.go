@@ -3,6 +3,8 @@ package gate
 import (
 	"sync"
 	"time"
+
+	"srsx/proxy/gate/show"
 )
 
 const (
@@ -43,16 +45,22 @@ func (c *contact) lostAt() time.Time {
 	return c.lostSince
 }
 
-// hadOutageLately also counts the time before this process.
-func (c *contact) hadOutageLately() bool {
+// lastOutage returns the end of the last long outage. The time before this process counts as one.
+func (c *contact) lastOutage() time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	return time.Since(c.started) < staleLogTime || time.Since(c.outageAt) < staleLogTime
+	if c.outageAt.IsZero() {
+		return c.started
+	}
+
+	return c.outageAt
 }
 
-// mayHaveStaleLog reports whether a stream may count as published although its encoder has left long ago, as after a
-// power cut of all peers. A single peer keeps no placement through a restart.
-func (g *Gate) mayHaveStaleLog() bool {
-	return !g.config.Group.IsSingle() && g.contact.hadOutageLately()
+// mayBeStale reports whether a show may count as on air although its encoder has left long ago, as after a power cut
+// of all peers. A single peer keeps no placement through a restart.
+func (g *Gate) mayBeStale(of show.Show) bool {
+	outage := g.contact.lastOutage()
+
+	return !g.config.Group.IsSingle() && time.Since(outage) < staleLogTime && of.Began.Before(outage)
 }

@@ -34,7 +34,7 @@ func TestDoubtRemovesOnlyTheSecondGround(t *testing.T) {
 		_, err := f.b.open(proxy.Request{Query: old})
 		f.require("its reconnect", err, proxy.ErrForbidden)
 
-		time.Sleep(time.Until(runsOut) + show.AskInterval)
+		time.Sleep(time.Until(runsOut) + show.AskInterval + time.Millisecond)
 		f.requireEnd("the guest whose ticket has run out in doubt", expiring, proxy.ErrNextShow)
 		f.requireEnd("the valid guest", valid, nil)
 		f.b.watch(f.ticket(time.Hour))

@@ -112,7 +112,7 @@ func (c *Client) NoteStop(ctx context.Context) {
 // NoteUnpublished begins the break of a stream's show. After an outage, this peer cannot tell how long ago its encoder
 // has left. The show then gets no break.
 func (g *Gate) NoteUnpublished(ctx context.Context, stream lb.Stream) {
-	if !g.mayHaveStaleLog() {
+	if !g.mayBeStale(g.shows.Latest(stream)) {
 		g.shows.End(ctx, stream)
 	}
 }

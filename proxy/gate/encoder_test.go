@@ -117,6 +117,21 @@ func TestRestartedPeerContinuesOnlyAShowThatIsFed(t *testing.T) {
 	}
 }
 
+func TestYoungPeerContinuesAShowThatItHasSeenBegin(t *testing.T) {
+	withFleet(t, nil, func(f *fleet) {
+		young := f.newPeer("b", nil)
+		time.Sleep(time.Second)
+
+		f.a.perform("key=anna")
+		time.Sleep(time.Second)
+		f.a.cutOff()
+
+		if !young.continues(proxy.Request{Query: "key=anna"}) {
+			t.Error("the encoder of a dead peer begins a new show")
+		}
+	})
+}
+
 func TestShowWithoutTheLogReachesItLater(t *testing.T) {
 	withFleet(t, nil, func(f *fleet) {
 		anna := f.a.perform("key=anna")

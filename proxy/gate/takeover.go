@@ -111,7 +111,7 @@ func (g *Gate) isShowOver(ctx context.Context, e *sessions.Entry) bool {
 	placement, _, _ := g.host.Balancer().Lookup(stream)
 	isOrphan := placement.Found() // the origin has kept the encoder of a dead peer
 	isGivenUp := record.Phase == show.InBreak && time.Since(record.Since) > max(g.host.GraceOf(stream), g.shows.Break())
-	if !isOrphan && !isGivenUp && !g.mayHaveStaleLog() {
+	if !isOrphan && !isGivenUp && !g.mayBeStale(record.Show) {
 		return false
 	}
 
