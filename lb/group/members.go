@@ -150,6 +150,21 @@ func (g *Group) Holders(within time.Duration, streams ...lb.Stream) Peers {
 	return others
 }
 
+// MissesHolder reports whether a member that is not alive may have held a stream within the last hour. No question
+// goes to such a peer, but it may only be cut off, and still serve the stream.
+func (g *Group) MissesHolder(stream lb.Stream) bool {
+	live := g.Others().Members
+	if len(g.Names()) <= len(live)+1 {
+		return false
+	}
+
+	ids, complete := g.backend.Load().Holders(time.Hour, stream)
+
+	return !complete || slices.ContainsFunc(ids, func(id string) bool {
+		return !slices.ContainsFunc(live, func(m Member) bool { return m.ID == id })
+	})
+}
+
 // AndSelf adds this peer to other peers.
 func (p Peers) AndSelf() Peers {
 	return p.group.Only(append(slices.Clip(p.Members), p.group.self)...)

@@ -98,7 +98,7 @@ func (l *leader) expire(ctx context.Context) error {
 	var commands []fsm.Command
 	l.node.View(func(s *fsm.State) {
 		expired := l.leases.due(s, now)
-		commands = slices.Concat(s.Due(logTime, expiryBatch), l.audit.due(s, now, expired), expired, l.pacer.moveUnpublished(s, now))
+		commands = slices.Concat(l.audit.expiries(s, now, logTime), l.audit.due(s, now, expired), expired, l.pacer.moveUnpublished(s, now))
 	})
 
 	if len(commands) == 0 {

@@ -19,6 +19,14 @@ type publisherAudit struct {
 	mu     sync.Mutex
 	heard  map[fsm.Holder]time.Time // last report; zero once its placements are in doubt
 	doubts map[uint64]doubt         // by generation
+	silent map[string]silentPeer    // by node id
+}
+
+// silentPeer may be cut off, and still feed the origins of its streams. They keep their placements for
+// [fsm.OrphanAfter], also if other clients come and go. Otherwise a second encoder would get another origin.
+type silentPeer struct {
+	since   time.Time
+	streams map[lb.Stream]bool
 }
 
 // doubt is a stream that is unpublished at the deadline, unless a peer claims it.
@@ -28,7 +36,7 @@ type doubt struct {
 }
 
 func newPublisherAudit() *publisherAudit {
-	return &publisherAudit{heard: make(map[fsm.Holder]time.Time), doubts: make(map[uint64]doubt)}
+	return &publisherAudit{heard: make(map[fsm.Holder]time.Time), doubts: make(map[uint64]doubt), silent: make(map[string]silentPeer)}
 }
 
 // record notes a report and its claims, and reports whether doubts remain.
@@ -37,6 +45,8 @@ func (a *publisherAudit) record(r report, now time.Time) bool {
 	defer a.mu.Unlock()
 
 	a.heard[r.Holder] = now
+	delete(a.silent, r.Holder.Peer)
+
 	for _, generation := range r.Publishing {
 		delete(a.doubts, generation)
 	}
@@ -83,11 +93,51 @@ func (a *publisherAudit) due(s *fsm.State, now time.Time, expired []fsm.Command)
 
 func (a *publisherAudit) doubtLocked(s *fsm.State, h fsm.Holder, now time.Time) {
 	a.heard[h] = time.Time{}
+
+	held := make(map[lb.Stream]bool)
+	a.silent[h.Peer] = silentPeer{now, held} // the next report of a later run undoes it
+
 	for _, stream := range s.HeldBy(h) {
+		held[stream] = true
 		if p, _ := s.Placement(stream); p.Publishing && !p.Found() {
 			a.doubts[p.Generation] = doubt{stream, now.Add(claimWindow)}
 		}
 	}
+}
+
+// expiries is [fsm.State.Due] without the idle placements of a [silentPeer].
+func (a *publisherAudit) expiries(s *fsm.State, now, logTime time.Time) []fsm.Command {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+
+	maps.DeleteFunc(a.silent, func(_ string, p silentPeer) bool { return now.Sub(p.since) >= fsm.OrphanAfter })
+
+	limit := expiryBatch
+	for _, peer := range a.silent {
+		limit += len(peer.streams)
+	}
+
+	due := slices.DeleteFunc(s.Due(logTime, limit), func(c fsm.Command) bool {
+		expire, isExpire := c.(fsm.Expire)
+
+		return isExpire && a.keepsLocked(s, expire.Stream)
+	})
+
+	return due[:min(len(due), expiryBatch)]
+}
+
+func (a *publisherAudit) keepsLocked(s *fsm.State, stream lb.Stream) bool {
+	if p, _ := s.Placement(stream); len(p.Copies) > 0 { // it may be one of those that is due
+		return false
+	}
+
+	for _, peer := range a.silent {
+		if peer.streams[stream] {
+			return true
+		}
+	}
+
+	return false
 }
 
 // observe ends a doubt with the publication, so that it cannot affect the next one.

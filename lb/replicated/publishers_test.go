@@ -95,3 +95,36 @@ func commit(t *testing.T, p *peer, commands ...fsm.Command) {
 		t.Fatal(err)
 	}
 }
+
+// The peer may only be cut off, and still feed that origin.
+func TestStreamOfASilentPeerKeepsItsPlacementAfterOthersHaveLeft(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		all := peers(t, 3)
+		registerOrigins(t, all[0].Balancer, "o1")
+		isPlaced := func(name string) bool {
+			_, _, placed := all[0].Lookup(want(name).Stream)
+			return placed
+		}
+
+		publisher := want("fed")
+		publisher.Publish = true
+		acquire(t, all[2], publisher)
+		after(time.Second)
+		all[2].disconnect()
+		after(time.Minute)
+
+		rival := acquire(t, all[1], publisher)
+		after(time.Second)
+		all[1].Release(rival)
+		all[1].Release(acquire(t, all[1], want("other")))
+		after(2 * fsm.ReleaseAfter)
+		if !isPlaced("fed") || isPlaced("other") {
+			t.Errorf("placed: the silent peer's stream %t, another %t; want only the first", isPlaced("fed"), isPlaced("other"))
+		}
+
+		after(fsm.OrphanAfter)
+		if isPlaced("fed") {
+			t.Error("the stream of a dead peer keeps its placement for good")
+		}
+	})
+}

@@ -81,6 +81,9 @@ func NewServer(config Config) *Server {
 	return s
 }
 
+// Finder returns the part that asks the origins for their streams.
+func (s *Server) Finder() *discovery.Finder { return s.finder }
+
 // Sources returns what the origins pull on demand.
 func (s *Server) Sources() lb.Sources { return s.finder }
 

@@ -17,7 +17,7 @@ var (
 	pair      = flag.String("pair", "", "TestLaws runs only two operations at once: A+B, each a part of a name")
 )
 
-// TestLaws checks the five laws of architecture.md, and that viewers end up where their encoder is.
+// TestLaws checks the five laws of architecture.md, that viewers end up where their encoder is, and that a stream has one encoder.
 func TestLaws(t *testing.T) {
 	for _, day := range chosenSeeds(*days) {
 		s := playDay(t, day)
@@ -79,7 +79,7 @@ func (s *site) named(part string) []operation {
 }
 
 func (s *site) operateAtOnce(pair ...operation) {
-	s.isChaotic = true
+	s.locked(func() { s.isChaotic = true })
 
 	var both sync.WaitGroup
 	for _, o := range pair {

@@ -20,17 +20,23 @@ type network struct {
 
 	mu    sync.Mutex // guards what follows
 	hosts map[string]*host
-	cut   map[[2]string]bool // one way
-	mtu   map[string]int     // by host: the bytes of the largest message to or from it
-	loss  int                // percent of messages
-	slow  time.Duration      // maximum delay
-	far   time.Duration      // further delay of every message
+	cut   map[[2]string]bool      // one way
+	cutAt map[[2]string]time.Time // since when; only for those in cut
+	mtu   map[string]int          // by host: the bytes of the largest message to or from it
+	loss  int                     // percent of messages
+	slow  time.Duration           // maximum delay
+	far   time.Duration           // further delay of every message
+
+	gossipPasses bool // in a partition
 }
 
 const usualDelay = 2 * time.Millisecond
 
 func newNetwork(d seededRand) *network {
-	return &network{random: d, hosts: make(map[string]*host), cut: make(map[[2]string]bool), mtu: make(map[string]int), slow: usualDelay}
+	return &network{
+		random: d, hosts: make(map[string]*host), cut: make(map[[2]string]bool), cutAt: make(map[[2]string]time.Time),
+		mtu: make(map[string]int), slow: usualDelay,
+	}
 }
 
 // host is one run of a peer's process.
@@ -85,6 +91,10 @@ func (n *network) partition(all, some []string, ways int) {
 			if slices.Contains(some, b) {
 				continue
 			}
+			if !n.cut[[2]string{a, b}] && !n.cut[[2]string{b, a}] {
+				n.cutAt[[2]string{a, b}] = time.Now()
+				n.cutAt[[2]string{b, a}] = time.Now()
+			}
 			n.cut[[2]string{a, b}] = n.cut[[2]string{a, b}] || ways&1 != 0
 			n.cut[[2]string{b, a}] = n.cut[[2]string{b, a}] || ways&2 != 0
 		}
@@ -134,6 +144,26 @@ func (n *network) reaches(a, b string) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.hosts[a] != nil && n.hosts[b] != nil && !n.cut[[2]string{a, b}] && !n.cut[[2]string{b, a}]
+}
+
+// spareGossip lets hosts that are cut off stay live members.
+func (n *network) spareGossip() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+
+	n.gossipPasses = true
+}
+
+// seemsAlive is what gossip tells one host about another. It takes a host that is cut off for failed, after a while.
+func (n *network) seemsAlive(to, id string) bool {
+	const failAfter = 6 * time.Second
+
+	n.mu.Lock()
+	defer n.mu.Unlock()
+
+	isCut := !n.gossipPasses && n.cut[[2]string{to, id}] && n.cut[[2]string{id, to}]
+
+	return n.hosts[id] != nil && (!isCut || time.Since(n.cutAt[[2]string{to, id}]) < failAfter)
 }
 
 func (n *network) passes(from, to string) bool {

@@ -47,6 +47,7 @@ func operations() []operation {
 		{"law 4: a clock steps", (*site).stepClock, false},
 		{"all peers restart", (*site).restartAllPeers, false},
 		{"law 1: the peers lose each other", (*site).splitPeers, false},
+		{"second encoders keep trying", (*site).retrySecondEncoders, false},
 	}
 }
 

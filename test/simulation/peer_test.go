@@ -129,7 +129,7 @@ func (g *group) openNode(h *host, d disk, calls *peergroup.Group, b *replicated.
 	ordered := orderedNode{opened, g.random, h.id}
 	live := func() (others []peergroup.Member) {
 		for _, id := range g.ids {
-			if id != h.id && g.net.host(id) != nil {
+			if id != h.id && g.net.seemsAlive(h.id, id) {
 				others = append(others, peergroup.Member{ID: id, Name: id})
 			}
 		}
@@ -139,7 +139,7 @@ func (g *group) openNode(h *host, d disk, calls *peergroup.Group, b *replicated.
 	known := func() (all []peergroup.Member) {
 		for _, id := range g.ids {
 			m := peergroup.Member{ID: id, Name: id, State: peergroup.Alive, Addr: addressOf(id)}
-			if g.net.host(id) == nil {
+			if !g.net.seemsAlive(h.id, id) {
 				m.State = peergroup.Failed
 			}
 			all = append(all, m)
@@ -150,7 +150,9 @@ func (g *group) openNode(h *host, d disk, calls *peergroup.Group, b *replicated.
 
 	askPeer := func(ctx context.Context, id string, q []byte) ([]byte, error) { return h.Call(ctx, id, kindPeers, q) }
 	h.Handle(kindPeers, func(ctx context.Context, _ string, q []byte) ([]byte, error) { return calls.AnswerWithin(ctx, q) })
-	calls.Connect(peergroup.Backend{AskPeer: askPeer, AskLeader: ordered.Ask, AskVoters: ordered.Majority, Live: live, Known: known, Barrier: opened.Barrier})
+	calls.Connect(peergroup.Backend{
+		AskPeer: askPeer, AskLeader: ordered.Ask, AskVoters: ordered.Majority, Live: live, Known: known, Holders: b.Holders, Barrier: opened.Barrier,
+	})
 
 	return ordered, nil
 }

@@ -73,6 +73,7 @@ func TestViewersOfAnUnheardPeerKeepTheirSeats(t *testing.T) {
 		s.startShows(1, 5)
 
 		old, _ := s.roles()
+		s.net.spareGossip() // the seats of a failed member are free
 		s.net.partition(s.group.ids, []string{old.id}, 3)
 		time.Sleep(10 * time.Second) // for an election, and for the claims of the other peers
 

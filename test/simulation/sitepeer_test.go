@@ -58,7 +58,7 @@ func (p *sitePeer) start() {
 	r.node = ordered.Node
 	r.router = routing.New(r.balancer, routing.Config{
 		Dial: line.dial, CheckInterval: time.Second, PublisherGrace: 5 * time.Second, PublishedElsewhere: p.publishedElsewhere,
-		BeforeDial: srs.NewNamer(line, line).BeforeDial, Group: calls, ServesAlone: s.servesAlone,
+		BeforeDial: srs.NewNamer(line, line).BeforeDial, Group: calls, ServesAlone: s.servesAlone, IsUnfed: line.isUnfed,
 		Access: access.New(access.Config{}, access.Peers{StreamKeys: streamkey.In(r.balancer.Store())}),
 		Limits: ratelimit.Limits{PlacementRatePerClient: -1, SessionRatePerClient: -1},
 	})
@@ -77,7 +77,7 @@ func (p *sitePeer) start() {
 func (p *sitePeer) publishedElsewhere(_ context.Context, stream lb.Stream) (found sessions.Publishers) {
 	for _, other := range p.site.peers {
 		r := other.run()
-		if other == p {
+		if other == p || !p.site.net.seemsAlive(p.id, other.id) { // only live members are asked
 			continue
 		}
 

@@ -82,6 +82,25 @@ func (l line) serverID(ctx context.Context, o lb.Origin) (string, error) {
 	return string(c.server.ID), c.awaitAnswer(ctx)
 }
 
+// isUnfed stands for a player that asks a server without an API.
+func (l line) isUnfed(ctx context.Context, o lb.Origin, stream lb.Stream) (isUnfed bool) {
+	const quiet = 3 * mediaTick
+
+	host, _, _ := net.SplitHostPort(o.Endpoints.RTMP[0])
+	if !pause(ctx, quiet) || !l.reaches(host, rtmpPort) {
+		return false
+	}
+
+	l.site.locked(func() {
+		at := l.site.serverAt(host)
+		source := at.publishers[stream]
+		answers := !at.isDead && !at.isStalled && !at.isMute
+		isUnfed = answers && (source == nil || time.Since(source.heardAt) >= quiet)
+	})
+
+	return isUnfed
+}
+
 // socket is a peer's end of a TCP connection. The server behind it speaks enough RTMP and HTTP for
 // health checks and announcements.
 // site.mu guards what may change.

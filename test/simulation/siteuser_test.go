@@ -216,6 +216,7 @@ func (s *site) runMedia() {
 				l.publish(played % gop)
 			}
 		}
+		s.requireOneEncoderEach()
 
 		for _, l := range s.links {
 			if l.user.role != encoder {

@@ -273,7 +273,7 @@ func (a *agent) openRouter(tracer trace.Tracer) {
 		PublisherGrace: c.PublisherGrace, CheckInterval: time.Second, PullsViaPeers: a.pullsViaPeers(), WaitsForUpstream: a.config.Role.IsEdge(),
 		Channels: a.channels, IsChannel: a.channels.IsChannel, Uplink: &a.uplink, Upstream: a.upstreamGate(), LinksTo: a.linksTo, Remote: a.remoteShows(),
 		EvictElsewhere: a.evictElsewhere, BeforeDial: a.kinds.BeforeDial, ConfirmAddress: a.static.Confirm,
-		DropOrphan: a.dropOrphan, ServesAlone: c.ServeAlone, PublishersAt: a.publishersAt(),
+		DropOrphan: a.dropOrphan, IsUnfed: a.isUnfed, ServesAlone: c.ServeAlone, PublishersAt: a.publishersAt(),
 	})
 
 	a.adviser = advice.New(a.kinds, currentBalancer{a.balancer, a.router})

@@ -28,9 +28,13 @@ type Publisher struct {
 	Age     time.Duration `json:"age,omitempty"`
 }
 
-// Publishers asks the other peers for their publishers of a stream.
+// Publishers asks the other live peers for their publishers of a stream. It takes at most half a second, because
+// the viewers of a dead peer's encoder wait for it.
 func (g *Group) Publishers(ctx context.Context, stream lb.Stream) (found sessions.Publishers) {
-	replies, gaps := collect(ctx, callPublisher, g.holders(stream), selection{Stream: stream.String()})
+	ctx, cancel := context.WithTimeout(ctx, timeout/2)
+	defer cancel()
+
+	replies, gaps := callPublisher.Collect(ctx, g.holders(stream), selection{Stream: stream.String()})
 	found.Incomplete = len(gaps.Silent) > 0
 
 	for _, r := range replies {

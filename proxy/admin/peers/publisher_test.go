@@ -1,6 +1,7 @@
 package peers_test
 
 import (
+	"context"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -71,6 +72,24 @@ func TestSilenceIsNotTakenForNoPublisher(t *testing.T) {
 	if found.Any() || found.Incomplete {
 		t.Errorf("a peer with a player gives %+v; want surely none", found)
 	}
+}
+
+func TestViewersWaitHalfASecondForADeadPeer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		backend := grouptest.Backend("self", map[string]grouptest.Peer{"dead": nil})
+		backend.AskPeer = func(ctx context.Context, _ string, _ []byte) ([]byte, error) {
+			<-ctx.Done()
+			return nil, ctx.Err()
+		}
+		g := group.New("self", "self")
+		g.Connect(backend)
+
+		began := time.Now()
+		found := peers.New(g, peers.Own{}).Publishers(t.Context(), cam)
+		if !found.Incomplete || time.Since(began) > 500*time.Millisecond {
+			t.Errorf("found %+v after %s; want it incomplete after 0.5 s", found, time.Since(began))
+		}
+	})
 }
 
 func TestOnlyASilentHolderLeavesAnOrphan(t *testing.T) {

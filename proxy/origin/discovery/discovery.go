@@ -1,6 +1,8 @@
 // Package discovery finds the streams that reach an origin without srsx: published straight to it,
 // pulled by its ingest, or made by its transcoder. The leader polls each origin's API, and any peer
 // takes SRS's hooks. Both record a stream with [lb.Balancer.Adopt], so that players are routed to it.
+//
+// It also has each peer's one view of who publishes at an origin; see [Finder.Recent].
 package discovery
 
 import (
@@ -39,6 +41,7 @@ type Config struct {
 // Finder keeps the placements of found streams up to date. It is safe for concurrent use.
 type Finder struct {
 	config   Config
+	views    views
 	decoding chan struct{} // semaphore
 	hooked   chan struct{} // signals that pending has entries
 
@@ -86,6 +89,7 @@ func New(config Config) *Finder {
 // Run applies hooks, and polls the origins while this peer leads, until ctx ends.
 func (f *Finder) Run(ctx context.Context) {
 	defer (&http.Client{Transport: f.config.Transport}).CloseIdleConnections()
+	defer f.views.cancelAll()
 
 	var polls sync.WaitGroup
 	defer polls.Wait()

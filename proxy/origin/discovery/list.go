@@ -22,6 +22,11 @@ func HasNoList(err error) bool {
 type Listing struct {
 	Server, Service string // as in its heartbeat; empty from an old SRS
 
+	// Publishers has the origin's id of the connection that publishes each stream, which may be empty.
+	Publishers map[lb.Stream]string
+	// Entries has the same streams with the origin's own names.
+	Entries map[lb.Stream]kind.Stream
+
 	publishers []publisher
 	sources    sources
 }
@@ -59,6 +64,12 @@ func streamsOf(publishers []publisher) []lb.Stream {
 	return streams
 }
 
+// Recent returns an origin's answer or error of at most a second ago, and otherwise asks it, for at most 3 s.
+// All callers share the result, so do not change it.
+func (f *Finder) Recent(ctx context.Context, o lb.Origin) (Listing, error) {
+	return f.views.recent(ctx, o, func(ctx context.Context) (Listing, error) { return f.fetch(ctx, o, false) })
+}
+
 // List asks an origin for its streams now. One that [splitByToken] finds gets our name for it.
 func (f *Finder) List(ctx context.Context, o lb.Origin) (Listing, error) {
 	listing, err := f.list(ctx, o, false)
@@ -70,21 +81,30 @@ func (f *Finder) List(ctx context.Context, o lb.Origin) (Listing, error) {
 	return listing, err
 }
 
+// list returns a fresh answer, whose field publishers the caller may change.
 func (f *Finder) list(ctx context.Context, o lb.Origin, keepAlive bool) (Listing, error) {
+	listing, err := f.views.fresh(ctx, o, func(ctx context.Context) (Listing, error) { return f.fetch(ctx, o, keepAlive) })
+	listing.publishers = slices.Clone(listing.publishers)
+
+	return listing, err
+}
+
+func (f *Finder) fetch(ctx context.Context, o lb.Origin, keepAlive bool) (Listing, error) {
 	isUpstreamPeer := o.Static && o.Incarnation.Service == "upstream"
 	if isUpstreamPeer {
 		return Listing{}, kind.ErrUnsupported
 	}
-	ctx, cancel := context.WithTimeout(ctx, listTimeout)
-	defer cancel()
+
 	client := kind.Client{
 		Origin: o, Credentials: kind.Credentials(f.config.Credentials(o)), Transport: f.config.Transport, KeepAlive: keepAlive, Decoding: f.decoding,
 	}
-	var publishers []publisher
-	onDemand := sources{isPulled: make(map[lb.Stream]bool)}
+	l := Listing{
+		Publishers: make(map[lb.Stream]string), Entries: make(map[lb.Stream]kind.Stream), sources: sources{isPulled: make(map[lb.Stream]bool)},
+	}
+
 	id, err := f.config.Profile(o).Kind.Streams(ctx, client, func(s kind.Stream) {
 		if s.Pattern != nil {
-			onDemand.patterns = append(onDemand.patterns, s.Pattern)
+			l.sources.patterns = append(l.sources.patterns, s.Pattern)
 			return
 		}
 
@@ -93,9 +113,11 @@ func (f *Finder) list(ctx context.Context, o lb.Origin, keepAlive bool) (Listing
 			return
 		}
 
-		publishers = append(publishers, publisher{stream, s.Publisher, s.Idle})
+		l.publishers = append(l.publishers, publisher{stream, s.Publisher, s.Idle})
+		l.Publishers[stream] = s.Publisher
+		l.Entries[stream] = s
 		if s.OnDemand {
-			onDemand.isPulled[stream] = !s.Idle
+			l.sources.isPulled[stream] = !s.Idle
 		}
 	})
 	switch {
@@ -104,6 +126,9 @@ func (f *Finder) list(ctx context.Context, o lb.Origin, keepAlive bool) (Listing
 	case err != nil:
 		return Listing{}, fmt.Errorf("list streams: %w", err)
 	default:
-		return Listing{Server: id.Server, Service: id.Service, publishers: publishers, sources: onDemand}, nil
+		l.Server = id.Server
+		l.Service = id.Service
+
+		return l, nil
 	}
 }

@@ -15,6 +15,9 @@ const (
 	listTimeout = 3 * time.Second
 )
 
+// viewTime is how long an origin's list, or the error instead of it, serves all who ask.
+const viewTime = time.Second
+
 // Hooks.
 const (
 	// hookDelay batches hooks, and lets SRS start the stream: it calls on_publish before that.

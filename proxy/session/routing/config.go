@@ -33,6 +33,8 @@ type Config struct {
 	Outcomes *outcome.Ledger       // hears how each attempt ends; default: a new one
 	// DropOrphan closes what a dead peer has left at the origin of a new publisher. Optional.
 	DropOrphan func(context.Context, lb.Lease)
+	// IsUnfed reports whether an origin shows that it gets no media of a stream. It is false in doubt, as is nil.
+	IsUnfed func(context.Context, lb.Origin, lb.Stream) bool
 
 	// PublisherGrace is how long a stream stays published after its encoder was lost; default: not at all.
 	PublisherGrace time.Duration

@@ -18,22 +18,13 @@ import (
 // replaceEarlier ends a silent or lost publisher for an encoder that returns. It fails if the publisher of a guarded
 // stream still sends; see package gate.
 func (r *Router) replaceEarlier(ctx context.Context, s *session) error {
-	ctx, cancel := context.WithTimeout(ctx, sessions.MaxSilence+time.Second)
-	defer cancel()
-
 	var dropping sync.WaitGroup // at the same time, because both wait for a dead peer
 	defer dropping.Wait()
 
-	if lease, _ := s.Lease(); r.config.DropOrphan != nil && !lease.Created && !s.Request.IsResumed() {
-		dropping.Go(func() {
-			defer panics.Recover(nil)
+	dropping.Go(func() { s.dropOrphan(ctx) })
 
-			limited, stop := s.untilOriginIsDown(ctx)
-			defer stop()
-
-			r.config.DropOrphan(limited, lease)
-		})
-	}
+	evicting, cancel := context.WithTimeout(ctx, sessions.MaxSilence+time.Second)
+	defer cancel()
 
 	isOfShow := s.contested && s.isNewEncoder() && r.config.Shows.IsGuarded(s.Request.Stream)
 	if !isOfShow && (!s.contested || r.config.graceOf(s.Request.Stream) <= 0) {
@@ -41,9 +32,9 @@ func (r *Router) replaceEarlier(ctx context.Context, s *session) error {
 	}
 
 	returning := &recoverer{session: s, machine: recovery.Machine{State: recovery.Returning}}
-	_ = follow.Drive(ctx, returning) // it has no error
+	_ = follow.Drive(evicting, returning) // it has no error
 
-	hasHeardRival := returning.rivalSilence > 0 && ctx.Err() == nil
+	hasHeardRival := returning.rivalSilence > 0 && evicting.Err() == nil
 	if isOfShow && hasHeardRival {
 		return gate.ErrShowIsTaken
 	}
@@ -51,6 +42,23 @@ func (r *Router) replaceEarlier(ctx context.Context, s *session) error {
 	r.endGrace(s.Request.Stream, func(g *Grace) bool { return s.proof().Match(g.Credentials) })
 
 	return nil
+}
+
+// dropOrphan may take all of the encoder's time. If it gave up earlier, the origin would refuse the encoder, whose next
+// attempt would have to begin the proof again.
+func (s *session) dropOrphan(ctx context.Context) {
+	defer panics.Recover(nil)
+
+	lease, _ := s.Lease()
+	drop := s.connector.config.DropOrphan
+	if drop == nil || lease.Created || s.Request.IsResumed() {
+		return
+	}
+
+	ctx, stop := s.untilOriginIsDown(ctx)
+	defer stop()
+
+	drop(ctx, lease)
 }
 
 var errPeerSilent = errors.New("the peer of one of its publishers is silent")

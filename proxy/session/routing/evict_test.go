@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/lb/jobs"
 	"srsx/lb/local"
 	"srsx/proxy"
 	"srsx/proxy/gate/access"
@@ -125,6 +126,24 @@ func TestEncoderDoesNotWaitForAHostThatHasTakenItsOrigin(t *testing.T) {
 
 		if got := encoder.Origin().ID; got != "b" || time.Since(began) > 1200*time.Millisecond {
 			t.Errorf("origin %s after %v; want b, as soon as a is down", got, time.Since(began))
+		}
+	})
+}
+
+func TestEncoderWaitsForASlowProofOfAnOrphan(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const placeTimeout = 5 * time.Second
+
+		var isDropped bool
+		r := run(t, newFake(liveOrigin("a")), routing.Config{PlaceTimeout: placeTimeout, DropOrphan: func(ctx context.Context, _ lb.Lease) {
+			isDropped = jobs.Sleep(ctx, placeTimeout-100*time.Millisecond)
+		}})
+		viewer := open(t, r)
+		defer viewer.End(nil)
+
+		publishWith(t, r, "", "").End(nil)
+		if !isDropped {
+			t.Error("the encoder went to the origin while it had time left, and the orphan was still there")
 		}
 	})
 }

@@ -125,7 +125,21 @@ func (s *session) isOnlyPublisher(ctx context.Context) bool {
 
 	elsewhere := ask(ctx, s.Request.Stream)
 
-	return !elsewhere.Any() && !elsewhere.Incomplete
+	return !elsewhere.Any() && !elsewhere.Incomplete && !s.mayHaveUnseenRival(ctx)
+}
+
+// mayHaveUnseenRival reports whether a missing peer may still feed the origin of a new publisher. Only the origin can
+// tell a dead peer from one that is cut off. A publisher that has sent media is that origin's only one.
+func (s *session) mayHaveUnseenRival(ctx context.Context) bool {
+	config := &s.connector.config
+	if s.Bytes() > 0 || !config.Group.MissesHolder(s.Request.Stream) {
+		return false
+	}
+
+	ctx, stop := s.untilOriginIsDown(ctx)
+	defer stop()
+
+	return config.IsUnfed == nil || !config.IsUnfed(ctx, s.Origin(), s.Request.Stream)
 }
 
 func (s *session) setMovedFrom(generation uint64) {
