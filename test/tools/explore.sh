@@ -6,7 +6,7 @@
 set -euo pipefail
 source "$(dirname "$0")/suites.sh"
 
-ALL=(simulation fuzz shows chaos mutations spellings model rare stalls e2e soak)
+ALL=(simulation fuzz shows chaos mutations spellings model tickets rare stalls e2e soak)
 
 # Each part is one turn of a few minutes. It draws from $seed, and runs its tests through try.
 
@@ -45,6 +45,10 @@ part_spellings() {
 part_model() {
 	try go test -tags full -count=1 -timeout 0 -v ./test/e2e -run 'TheModelRefuses|NoVerdict' \
 		-model-seed $((seed * 2)) -model-seeds 2 -model-clocks -adopt-seed $((seed * 2)) -adopt-seeds 2
+}
+
+part_tickets() {
+	try go test -tags full -count=1 -timeout 0 -v ./test/e2e -run OnlyValidTickets -ticket-seed $((seed * 24)) -ticket-seeds 24
 }
 
 # One of the fixed tests on real origins that take too long for the gate.
