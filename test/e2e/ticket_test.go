@@ -122,6 +122,7 @@ func (e *evening) run() {
 	e.step("bella arrives")
 	arrival := time.Now()
 	e.perform("bella", e.tickets.bella, e.nextPeer)
+	e.addViewers("first fan")
 
 	if e.fault == freeze {
 		// The origin keeps its players, so the next show then waits in the sockets of the frozen peer.
