@@ -4,8 +4,8 @@ package e2e
 
 import (
 	"flag"
-	"fmt"
 	"slices"
+	"strconv"
 	"testing"
 	"time"
 
@@ -35,7 +35,7 @@ func TestOnlyValidTicketsPlayThroughFaults(t *testing.T) {
 	t.Parallel()
 
 	for seed := *ticketSeed; seed < *ticketSeed+*ticketSeeds; seed++ {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+		t.Run(strconv.Itoa(seed), func(t *testing.T) {
 			t.Parallel()
 
 			plan := drawTicketPlan(seed)

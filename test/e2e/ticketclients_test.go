@@ -42,7 +42,7 @@ func (s *stage) startEncoder(t *testing.T, performer, query string, at peerRole)
 
 	return d, keepTrying(t, d, func(ctx context.Context) error {
 		// The connection outlives ctx by the encoder's last words.
-		connected, disconnect := context.WithCancel(t.Context())
+		connected, disconnect := context.WithCancel(context.WithoutCancel(ctx))
 		defer disconnect()
 
 		c, err := mediatest.Dial(connected, mediatest.Target{Addr: s.portsOf(at).RTMP, App: "live", From: s.crowd})
