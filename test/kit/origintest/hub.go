@@ -63,6 +63,18 @@ func (h *hub) publish(n streamName) bool {
 	return true
 }
 
+// endOf returns a channel that the next unpublish of a stream closes. It is nil for an unknown stream.
+func (h *hub) endOf(key string) <-chan struct{} {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+
+	if s := h.streams[key]; s != nil {
+		return s.ended
+	}
+
+	return nil
+}
+
 func (h *hub) unpublish(key string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -49,7 +49,8 @@ type rtmpSession struct {
 
 	connect    amf0.Object
 	tcURL, app string
-	publishing string // hub key while publishing
+	publishing string          // hub key while publishing
+	ended      <-chan struct{} // closed when that publication is over
 
 	stopTranscoder func() // nil: none runs
 }
@@ -85,6 +86,9 @@ func (s *rtmpSession) serve() error {
 		m, err := s.conn.ReadMessage()
 		if err != nil {
 			return err
+		}
+		if s.isKicked() {
+			return errScripted
 		}
 		if t, ok := mediatest.TagOf(m); ok {
 			if s.publishing != "" {
@@ -283,6 +287,7 @@ func (s *rtmpSession) onPublish(cmd mediatest.Command) error {
 		return errScripted
 	}
 	s.publishing = stream.key
+	s.ended = s.origin.hub.endOf(stream.key)
 	if s.origin.config.Transcode {
 		s.stopTranscoder = s.origin.startTranscoder(s.tcURL, stream)
 	}
@@ -296,11 +301,22 @@ func (s *rtmpSession) onPublish(cmd mediatest.Command) error {
 	return s.injectFault(AfterSuccess)
 }
 
-func (s *rtmpSession) unpublish() {
-	if s.publishing != "" {
-		s.origin.hub.unpublish(s.publishing)
-		s.publishing = ""
+// isKicked reports whether the API has ended this session's stream. The name may have another publisher by now.
+func (s *rtmpSession) isKicked() bool {
+	select {
+	case <-s.ended:
+		return s.publishing != ""
+	default:
+		return false
 	}
+}
+
+func (s *rtmpSession) unpublish() {
+	if s.publishing != "" && !s.isKicked() {
+		s.origin.hub.unpublish(s.publishing)
+	}
+	s.publishing = ""
+
 	if s.stopTranscoder != nil {
 		s.stopTranscoder()
 		s.stopTranscoder = nil
