@@ -41,7 +41,12 @@ func (g *Gate) checkStreamKey(stream lb.Stream, grant proxy.Grant) error {
 	now := seen.last[placement.Origin][stream]
 	hasChanged := now != "" && now != seen.first[placement.Origin][stream]
 
-	if g.shows.HasUnloggedEncoder(stream) || (hasChanged && g.IsInDoubt(stream)) {
+	// A show that is only heard of does not count: such news comes first when Redis is back.
+	isSeen := hasChanged || len(g.table.Publishers(stream)) > 0
+	if isSeen && g.shows.HasUnloggedEncoder(stream) {
+		return errKeyInDoubt
+	}
+	if hasChanged && g.IsInDoubt(stream) {
 		return errKeyInDoubt
 	}
 

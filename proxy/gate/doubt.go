@@ -232,7 +232,7 @@ func (c *Client) ConfirmShow(ctx context.Context) error {
 		return true, nil
 	})
 
-	return context.Cause(c.entry.Owner.Context())
+	return c.entry.EndCause()
 }
 
 // showSource implements [show.Source] for each kind of peer.

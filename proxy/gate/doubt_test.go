@@ -156,6 +156,22 @@ func TestNextShowStartsAfterTheExpiredGuestsOfTheOtherSide(t *testing.T) {
 	}
 }
 
+// The majority has long missed that peer, so its next encoder does not wait.
+func TestDoubtTakesNoTimeAtAPeerThatHasLongBeenWithoutRedis(t *testing.T) {
+	withFleet(t, nil, func(f *fleet) {
+		f.hasRedis.Store(true)
+		anna := f.a.perform("key=anna")
+		expired := f.a.watch(f.ticket(time.Second))
+		f.a.cutOff()
+		time.Sleep(time.Minute + 100*time.Millisecond)
+		f.requireEnd("in its show", expired, nil)
+
+		anna.End(io.EOF)
+		time.Sleep(800 * time.Millisecond)
+		f.requireEnd("after its show", expired, proxy.ErrNextShow)
+	})
+}
+
 // MediaMTX lets the next performer push the last one out, and closes its viewers.
 func TestGuestThatComesBackToItsOriginNeedsANewAnswer(t *testing.T) {
 	withFleet(t, nil, func(f *fleet) {
@@ -212,6 +228,7 @@ func TestCutOffPeerThatSeesAnotherPublisherHoldsBackStreamKeys(t *testing.T) {
 	}{
 		"the same publisher":      {nil, func(*fleet) {}, nil},
 		"the origin has no API":   {nil, func(f *fleet) { f.publisher.Store(nil) }, nil},
+		"only heard of":           {nil, func(f *fleet) { f.b.shows.Hear(f.c.shows.Begin(f.t.Context(), room(), "bella")) }, nil},
 		"another at the origin":   {nil, atOrigin, lb.ErrUndecided},
 		"another at this peer":    {nil, here("bella"), lb.ErrUndecided},
 		"the same, at this peer":  {nil, here("anna"), nil},

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"srsx/lb"
 	"srsx/proxy"
@@ -154,7 +155,7 @@ func (g *Gate) endPastEncoders(among []*sessions.Entry) {
 // ownShows implements [show.Own].
 type ownShows struct{ *Gate }
 
-func (g ownShows) HasLog() bool { return g.contact.lostAt().IsZero() }
+func (g ownShows) LostLogAt() time.Time { return g.contact.lostAt() }
 
 func (g ownShows) Fed(streams []lb.Stream) []lb.Stream {
 	if g.isThawing.Load() { // the end of an encoder may still wait in its socket
@@ -166,7 +167,7 @@ func (g ownShows) Fed(streams []lb.Stream) []lb.Stream {
 	}
 
 	sends := func(e *sessions.Entry) bool { // without bytes, the origin may yet refuse it
-		return e.Bytes() > 0 && e.Owner.Context().Err() == nil && g.CheckEncoder(e) == nil
+		return e.Bytes() > 0 && e.EndCause() == nil && g.CheckEncoder(e) == nil
 	}
 
 	return slices.DeleteFunc(slices.Clone(streams), func(stream lb.Stream) bool {

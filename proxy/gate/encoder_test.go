@@ -1,6 +1,7 @@
 package gate_test
 
 import (
+	"context"
 	"io"
 	"net/netip"
 	"testing"
@@ -12,8 +13,6 @@ import (
 	"srsx/proxy/gate/permits"
 	"srsx/proxy/session/routing"
 	"srsx/proxy/session/sessions"
-
-	"context"
 )
 
 // continues connects an encoder, and reports whether the show has stayed the same.

@@ -39,6 +39,7 @@ type fleet struct {
 	issuer  *streamkey.Issuer
 	a, b, c *peer
 
+	hasRedis  atomic.Bool // a peer that is cut off still lists the others as alive
 	hook      hook
 	publisher atomic.Pointer[string] // the origin's ID of it; nil: the origin has no API
 	questions atomic.Int64           // between peers
@@ -164,7 +165,8 @@ func (p *peer) known() (members []group.Member) {
 
 	for _, other := range p.fleet.peers() {
 		member := group.Member{ID: other.name, Name: other.name, State: group.Alive}
-		if other != p && (isMissed(other) || isMissed(p)) {
+		isBlind := p.fleet.hasRedis.Load() && p.cut.Load() != nil
+		if other != p && !isBlind && (isMissed(other) || isMissed(p)) {
 			member.State = group.Failed
 		}
 

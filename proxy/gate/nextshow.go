@@ -1,7 +1,6 @@
 package gate
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -49,16 +48,20 @@ func (g *Gate) announceShow(ctx context.Context, next nextShow) {
 		return gaps
 	}
 
-	silentSince := cmp.Or(g.contact.lostAt(), time.Now())
+	began := time.Now()
 
 	var telling sync.WaitGroup
 	telling.Go(func() { tell(others, renewalMargin) })
 	gaps := tell(holders.AndSelf(), next.Within+renewalMargin)
 	telling.Wait()
 
+	// After a long outage, the others have missed this peer, or have lost the log too. Their doubt then takes no time.
+	lostAt := g.contact.lostAt()
+	isMissed := !lostAt.IsZero() && time.Since(lostAt) > longOutage
 	mayHaveViewers := !g.isNew(next.Stream)
-	if len(gaps.Silent) > 0 && mayHaveViewers {
-		jobs.Sleep(ctx, show.DoubtTime+renewalMargin-time.Since(silentSince))
+
+	if len(gaps.Silent) > 0 && mayHaveViewers && !isMissed {
+		jobs.Sleep(ctx, show.DoubtTime+renewalMargin-time.Since(began))
 	}
 }
 

@@ -48,8 +48,8 @@ type Members struct {
 type Own interface {
 	// Fed returns those of the streams whose latest show has its encoder here. No streams means all.
 	Fed(streams []lb.Stream) []lb.Stream
-	// HasLog reports whether this peer reaches the majority or Redis. Otherwise it may not know all members.
-	HasLog() bool
+	// LostLogAt returns since when this peer has been without the majority or Redis, or zero. It may not know all members then.
+	LostLogAt() time.Time
 }
 
 // NewMembers returns the source, and lets this peer answer the others.
@@ -104,15 +104,21 @@ func (m *Members) Unknown(ctx context.Context, streams []lb.Stream) (unknown []l
 		return nil, false
 	}
 
-	unfed, haveAllAnswered := m.ask(ctx, m.peers.Holders(0, unfed...).AndSelf(), unfed)
-	if m.IsAnyMissing() {
-		return unfed, true
-	}
-	if !haveAllAnswered || !m.own.HasLog() {
-		return unfed, false
+	// Without Redis, no member is ever missed here, although the others miss this one.
+	lostAt := m.own.LostLogAt()
+	isUrgent = m.IsAnyMissing() || (!lostAt.IsZero() && time.Since(lostAt) > DoubtTime)
+	if isUrgent {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, quickAnswer/2)
+		defer cancel()
 	}
 
-	return nil, false
+	unfed, haveAllAnswered := m.ask(ctx, m.peers.Holders(0, unfed...).AndSelf(), unfed)
+	if haveAllAnswered && !isUrgent && lostAt.IsZero() {
+		return nil, false
+	}
+
+	return unfed, isUrgent
 }
 
 // askLastFeeders spares the other peers the questions about a show that stays at its peer.

@@ -38,7 +38,7 @@ func (r *Router) open(ctx context.Context, s *session, asked lb.Stream) error {
 	}
 	if err != nil {
 		s.release()
-		s.client.Leave(proxy.Usage{}, s.contested)
+		s.client.Leave(proxy.Usage{}, s.contested) //nolint:contextcheck // a consent waits a second at most
 
 		return err
 	}

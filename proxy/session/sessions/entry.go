@@ -65,6 +65,9 @@ type Owner interface {
 	Notify(event lb.Event)
 }
 
+// EndCause returns why the session must end, or nil.
+func (e *Entry) EndCause() error { return context.Cause(e.Owner.Context()) }
+
 // Permit returns what the session is admitted to.
 func (e *Entry) Permit() *proxy.Permit { return e.permit.Load() }
 
