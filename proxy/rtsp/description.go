@@ -105,6 +105,30 @@ func (t *track) readAttribute(name, value string) {
 	}
 }
 
+// declareFragments gives H.264 the packetization mode 1 if its author names none. That would mean mode 0, in which
+// programs on gortsplib refuse UDP. But SRS sends fragments, and mode 1 includes mode 0 (RFC 6184, section 5.4).
+func (d *description) declareFragments() {
+	const sectionStart = "\nm="
+
+	sections := strings.Split("\n"+d.text, sectionStart) // the first is that of the session
+
+	for i := range d.tracks {
+		t := &d.tracks[i]
+		if _, hasMode := rtspwire.Parameters(t.fmtp)["packetization-mode"]; hasMode || t.codec != "H264" {
+			continue
+		}
+
+		t.fmtp = strings.TrimSuffix("packetization-mode=1;"+t.fmtp, ";")
+		name := "a=fmtp:" + strconv.Itoa(t.payloadType) + " "
+
+		lines := slices.DeleteFunc(strings.Split(sections[i+1], "\n"), func(line string) bool { return strings.HasPrefix(line, name) })
+		control := slices.Index(lines, "a=control:"+controlOf(i)+"\r")
+		sections[i+1] = strings.Join(slices.Insert(lines, control, name+t.fmtp+"\r"), "\n")
+	}
+
+	d.text = strings.Join(sections, sectionStart)[1:]
+}
+
 // hasPictures is false for MPEG-TS, whose packets mark no frames.
 func (t *track) hasPictures() bool {
 	const mpegTS = 33

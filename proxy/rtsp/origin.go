@@ -122,7 +122,11 @@ func (o *originConn) open(ctx context.Context, sdp string) (err error) {
 	}
 
 	o.base = cmp.Or(m.Header.Get("Content-Base"), o.url+"/")
+
 	o.media, err = parseDescription(sdp)
+	if err == nil && !o.publish {
+		o.media.declareFragments()
+	}
 
 	return err
 }

@@ -169,6 +169,8 @@ func FuzzNextOrigin(f *testing.F) {
 			return
 		}
 
+		media.declareFragments()
+
 		passedOn, err := parseDescription(media.text)
 		if err != nil || !slices.EqualFunc(media.tracks, passedOn.tracks, hasSameDecoder) {
 			t.Errorf("%q has other tracks: %v", media.text, err)

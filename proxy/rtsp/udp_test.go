@@ -7,8 +7,12 @@ import (
 	"io"
 	"net"
 	"net/netip"
+	"slices"
 	"testing"
 	"time"
+
+	"github.com/bluenviron/gortsplib/v5"
+	"github.com/bluenviron/gortsplib/v5/pkg/base"
 
 	"srsx/proxy/inet"
 	"srsx/proxy/rtsp"
@@ -113,4 +117,22 @@ func TestRangesOfPorts(t *testing.T) {
 			t.Errorf("%s: %v", text, err)
 		}
 	}
+}
+
+// The origin's SDP names no mode, like that of SRS.
+func TestProgramOnGortsplibMayReadAllTracksByUDP(t *testing.T) {
+	s, _ := startPlainSite(t)
+
+	address, err := base.ParseURL("rtsp://" + s.addr + "/live/a")
+	require(t, err)
+
+	reader := gortsplib.Client{Scheme: address.Scheme, Host: address.Host, ReadTimeout: waittest.Timeout}
+	require(t, reader.Start())
+	defer reader.Close()
+
+	stream, _, err := reader.Describe(address)
+	require(t, err)
+
+	slices.Reverse(stream.Medias) // SRS has the sound first
+	require(t, reader.SetupAll(stream.BaseURL, stream.Medias))
 }
