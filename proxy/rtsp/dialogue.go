@@ -44,6 +44,8 @@ type client struct {
 	feed      Feed
 	routes    []route // by channel
 
+	numberings []numbering // by track; only with a feed, from PLAY on
+
 	isChallenged bool // see challenge.go
 	isStarted    bool
 	isPaused     bool
@@ -254,27 +256,31 @@ func (c *client) open(ctx context.Context, m *rtspwire.Message) (a answer, err e
 
 // start answers the first PLAY or RECORD.
 func (c *client) start(ctx context.Context) (answer, error) {
-	a := c.inSession("Range: npt=0.000-")
+	var entries []string
 
-	if c.origin != nil {
+	if c.feed != nil {
+		entries = c.numberFeed()
+	} else {
 		info, err := c.origin.start(ctx)
 		if err != nil {
 			return answer{}, err
 		}
 
-		a.header = append(a.header, c.translateInfo(info)...)
+		entries = c.translateInfo(info)
 	}
 
 	c.isStarted = true
 
-	return a, nil
+	if entries == nil {
+		return c.inSession("Range: npt=0.000-"), nil
+	}
+
+	return c.inSession("Range: npt=0.000-", "RTP-Info: "+strings.Join(entries, ",")), nil
 }
 
-// translateInfo returns the origin's RTP-Info with the player's URLs. It aligns the tracks until the first sender reports.
+// translateInfo returns the entries of the origin's RTP-Info, with the player's URLs. They align the tracks until the first sender reports.
 // The first player at MediaMTX may get values for only one track. It is better off without, or that track is 0.1 s late.
-func (c *client) translateInfo(info string) (header []string) {
-	var entries []string
-
+func (c *client) translateInfo(info string) (entries []string) {
 	for entry := range strings.SplitSeq(info, ",") {
 		values := rtspwire.Parameters(entry)
 		index := c.origin.media.trackAt(values["url"])
@@ -283,17 +289,17 @@ func (c *client) translateInfo(info string) (header []string) {
 		}
 
 		if values["seq"] != "" && values["rtptime"] != "" {
-			entries = append(entries, "url="+c.base+controlOf(index)+";seq="+values["seq"]+";rtptime="+values["rtptime"])
+			entries = append(entries, c.infoEntry(index, values["seq"], values["rtptime"]))
 		} else if c.origin.media.tracks[index].kind != "application" {
 			return nil
 		}
 	}
 
-	if entries == nil {
-		return nil
-	}
+	return entries
+}
 
-	return []string{"RTP-Info: " + strings.Join(entries, ",")}
+func (c *client) infoEntry(index int, sequence, stamp string) string {
+	return "url=" + c.base + controlOf(index) + ";seq=" + sequence + ";rtptime=" + stamp
 }
 
 func (c *client) releaseOnError(a answer, err error) (answer, error) {

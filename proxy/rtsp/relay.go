@@ -202,11 +202,19 @@ func (x *exchange) send(channel int, packet []byte) {
 		return
 	}
 
+	b := x.toClient.batch()
+
+	var queued []byte
 	if r.isTCP {
-		x.toClient.queueFrame(r.channel, packet)
+		b.stream = rtspwire.AppendFrame(b.stream, r.channel, packet)
+		queued = b.stream
 	} else {
-		b := x.toClient.batch()
 		b.datagrams = rtspwire.AppendFrame(b.datagrams, channel, packet)
+		queued = b.datagrams
+	}
+
+	if x.numberings != nil { // other players share the packet itself
+		x.numberings[channel/2].apply(channel, queued[len(queued)-len(packet):])
 	}
 
 	if channel%2 == 0 {

@@ -14,6 +14,18 @@ func isRTP(channel int, b []byte) bool {
 	return channel%2 == 0 && len(b) >= packet.HeaderSize && b[0]>>6 == 2
 }
 
+// A sender report without blocks (RFC 3550, section 6.4.1).
+const (
+	senderReportType = 200
+	senderReportSize = 28 // bytes
+	reportStampAt    = 16 // offset of its RTP timestamp
+)
+
+// isSenderReport reports whether the bytes on a channel start with one.
+func isSenderReport(channel int, b []byte) bool {
+	return channel%2 == 1 && len(b) >= senderReportSize && b[1] == senderReportType
+}
+
 func (p rtpPacket) isMarked() bool   { return p[1]&0x80 != 0 }
 func (p rtpPacket) payloadType() int { return int(p[1] & 0x7f) }
 func (p rtpPacket) sequence() uint16 { return binary.BigEndian.Uint16(p[2:]) }

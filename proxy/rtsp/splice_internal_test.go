@@ -3,10 +3,13 @@ package rtsp
 import (
 	"bytes"
 	"encoding/binary"
+	"reflect"
 	"slices"
 	"strconv"
 	"testing"
 	"time"
+
+	"github.com/pion/rtcp"
 
 	"srsx/test/kit/rtsptest"
 )
@@ -143,8 +146,25 @@ func TestSenderReportsHideAnotherWallClock(t *testing.T) {
 	s.play(100, otherOffset)
 	s.lines[0].report(reportOf(100, otherOffset, 77))
 
-	if got, want := s.got[1][1], reportOf(100, 0, 1004)[:20]; len(got) != 28 || !bytes.HasPrefix(got, want) {
+	if got, want := s.got[1][1], reportOf(100, 0, 1004)[:20]; bytes.Contains(got, []byte("BYE")) || !bytes.HasPrefix(got, want) {
 		t.Errorf("got %x; want %x and two counts", got, want)
+	}
+}
+
+func TestSenderReportsOfAllTracksHaveOneCNAME(t *testing.T) {
+	s := newScreen()
+
+	for track := range s.lines {
+		source := uint32(7 + track)
+		bare, _ := rtcp.SenderReport{SSRC: source, NTPTime: 1}.Marshal() // it has no blocks
+		s.lines[track].report(bare)
+
+		want := rtcp.NewCNAMESourceDescription(source, "srsx")
+
+		got, err := rtcp.Unmarshal(s.got[2*track+1][0])
+		if err != nil || len(got) != 2 || !reflect.DeepEqual(got[1], want) {
+			t.Errorf("got %v, %v; want a report and %v", got, err, want)
+		}
 	}
 }
 

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/pion/rtcp"
+
 	"srsx/proxy/media/packet"
 	"srsx/proxy/session/failover"
 	"srsx/proxy/transport/rtspwire"
@@ -170,14 +172,12 @@ func (t *timeline) sendParameterSets(stamp uint32) {
 // report passes on a sender report (RFC 3550, section 6.4.1), and drops all other RTCP: BYE would end the player.
 // The time goes on from the last report, because players follow it and the origins' clocks may differ.
 func (t *timeline) report(b []byte) {
-	const version, senderReport, size = 2 << 6, 200, 28
-
-	if len(b) < size || b[1] != senderReport || t.state != flowing {
+	if !isSenderReport(t.channel+1, b) || t.state != flowing {
 		return
 	}
 
 	ntp := binary.BigEndian.Uint64(b[8:])
-	stamp := binary.BigEndian.Uint32(b[16:]) + t.offset.stamp
+	stamp := binary.BigEndian.Uint32(b[reportStampAt:]) + t.offset.stamp
 
 	if !t.hasReport && t.reportedTime != 0 {
 		elapsed := int64(int32(stamp-t.reportedStamp)) << 32 / int64(t.rate)
@@ -188,14 +188,14 @@ func (t *timeline) report(b []byte) {
 	t.reportedStamp = stamp
 	t.reportedTime = ntp + t.timeOffset
 
-	copy(b, []byte{version, senderReport, 0, size/4 - 1})
-	if !t.changedAt.IsZero() {
-		binary.BigEndian.PutUint32(b[4:], t.source)
+	source := t.source
+	if t.changedAt.IsZero() { // the report may precede the first packet
+		source = binary.BigEndian.Uint32(b[4:])
 	}
-	binary.BigEndian.PutUint64(b[8:], t.reportedTime)
-	binary.BigEndian.PutUint32(b[16:], stamp)
-	binary.BigEndian.PutUint32(b[20:], t.packets)
-	binary.BigEndian.PutUint32(b[24:], t.octets)
 
-	t.out.send(t.channel+1, b[:size])
+	// RFC 3550 wants a CNAME with each report, and GStreamer aligns only tracks that have the same one.
+	report := &rtcp.SenderReport{SSRC: source, NTPTime: t.reportedTime, RTPTime: stamp, PacketCount: t.packets, OctetCount: t.octets}
+	compound, _ := rtcp.Marshal([]rtcp.Packet{report, rtcp.NewCNAMESourceDescription(source, "srsx")}) // both are valid
+
+	t.out.send(t.channel+1, compound)
 }
