@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 
 	"srsx/proxy"
 	"srsx/proxy/transport/rtspwire"
@@ -25,19 +26,45 @@ var (
 	errNoTrack     = proxy.Refusal{Status: http.StatusNotFound, Reason: "the stream has no such track"}
 	errMethod      = proxy.Refusal{Status: http.StatusNotImplemented, Reason: "the method is not supported"}
 	errOnlyPlays   = proxy.Refusal{Status: http.StatusMethodNotAllowed, Reason: "the origin takes no encoder by RTSP: use RTMP or SRT"}
-	errTunnel      = proxy.Refusal{Status: http.StatusNotImplemented, Reason: "RTSP in an HTTP tunnel is not supported: use TCP or UDP"}
 	errVersion     = proxy.Refusal{Status: http.StatusHTTPVersionNotSupported, Reason: "use RTSP 1.0"}
 	errOrder       = proxy.Refusal{Status: statusWrongState, Reason: "send DESCRIBE, SETUP, PLAY or ANNOUNCE, SETUP, RECORD on one connection"}
+	errOtherTracks = proxy.Refusal{Status: statusWrongState, Reason: "the stream has other tracks now: send DESCRIBE again"}
 	errMulticast   = proxy.Refusal{Status: statusNoTransport, Reason: "multicast is not supported: use TCP or UDP"}
 	errTransport   = proxy.Refusal{Status: statusNoTransport, Reason: "Unsupported Transport: use TCP"}
 	errOption      = proxy.Refusal{Status: statusNoOption, Reason: "Option not supported"}
 )
 
-// Ends of a connection.
+// Refusals that end the connection.
+var (
+	errTunnel          = proxy.Refusal{Status: http.StatusNotImplemented, Reason: "RTSP in an HTTP tunnel is not supported: use TCP or UDP"}
+	errNotRTSP         = proxy.Refusal{Status: http.StatusBadRequest, Reason: "this is not a request of RTSP"}
+	errTooLarge        = proxy.Refusal{Status: http.StatusRequestEntityTooLarge, Reason: "the request is too large"}
+	errTooManyRequests = proxy.Refusal{Status: http.StatusTooManyRequests, Reason: "too many requests before PLAY or RECORD"}
+	errTooManyRefusals = proxy.Refusal{Status: http.StatusTooManyRequests, Reason: "too many refused requests on one connection"}
+)
+
+// isFinal reports whether an error is one of those.
+func isFinal(err error) bool {
+	refusal, _ := errors.AsType[proxy.Refusal](err)
+	return slices.Contains([]proxy.Refusal{errTunnel, errNotRTSP, errTooLarge, errTooManyRequests, errTooManyRefusals}, refusal)
+}
+
+// refusalOfInput translates the errors of a reader. Those of the connection stay as they are.
+func refusalOfInput(err error) error {
+	switch {
+	case errors.Is(err, rtspwire.ErrTooLong):
+		return errTooLarge
+	case errors.Is(err, rtspwire.ErrNotRTSP):
+		return errNotRTSP
+	default:
+		return err
+	}
+}
+
+// Ends of a session.
 var (
 	errTeardown = fmt.Errorf("client sent TEARDOWN: %w", io.EOF)
-	errTooMany  = errors.New("too many requests before PLAY or RECORD")
-	errSlowTalk = fmt.Errorf("%w: no PLAY or RECORD within %s", proxy.ErrClientSilent, setupTimeout)
+	errSlowTalk = fmt.Errorf("%w: no PLAY or RECORD in time", proxy.ErrClientSilent)
 	errIdle     = fmt.Errorf("%w: no media for %s", proxy.ErrClientSilent, idleTimeout)
 	errNoUDP    = fmt.Errorf("%w: no media has arrived by UDP; open the ports of -rtsp-udp, or set it to off", proxy.ErrClientSilent)
 )

@@ -21,7 +21,7 @@ func (c *client) startChallenge() {
 
 func (c *client) endChallenge() {
 	c.isChallenged = false
-	_ = c.conn.SetReadDeadline(c.acceptedAt.Add(setupTimeout)) // as above
+	_ = c.conn.SetReadDeadline(c.allowance.until) // as above
 }
 
 // takeLogin reports whether a request adds only a password to the one that the gate has admitted.

@@ -5,10 +5,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
-	"io"
-	"net"
 	"net/http"
-	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -21,15 +18,11 @@ import (
 	"srsx/proxy/transport/rtspwire"
 )
 
-// client is one connection, with at most one session. Once media flows, the lock of its [exchange] guards it.
+// client is a connection until TEARDOWN, with at most one session. Once media flows, the lock of its [exchange] guards it.
 type client struct {
-	config     *Config
-	conn       net.Conn
-	in         rtspwire.Reader
-	addr       netip.AddrPort // the real client, if a trusted proxy named it
-	acceptedAt time.Time
-	attempts   int   // see maxAttempts
-	refusal    error // for the log: of the last request, unless a session has logged it
+	*connection
+
+	farewell []byte // the answer to TEARDOWN, which waits until the session has ended
 
 	unpulled lb.Stream // the source has failed for it, so the player is relayed
 
@@ -66,65 +59,74 @@ func (c *client) run(ctx context.Context) error {
 
 // negotiate answers requests until PLAY or RECORD has succeeded.
 func (c *client) negotiate(ctx context.Context) error {
-	defer context.AfterFunc(ctx, c.interrupt)()
+	defer context.AfterFunc(ctx, c.closer())()
 
-	_ = c.conn.SetDeadline(c.acceptedAt.Add(setupTimeout)) // the read reports a closed connection
-	input := io.LimitReader(c.conn, maxSetupSize)
+	for !c.isStarted {
+		m, err := c.nextRequest()
 
-	for n := 0; n < maxRequests && c.attempts <= maxAttempts; n++ {
-		m, err := c.in.Read(input)
-		if listen.IsTimeout(err) && c.isChallenged {
+		switch {
+		case listen.IsTimeout(err) && c.isChallenged:
 			c.release(nil)
 			continue
-		}
-		if listen.IsTimeout(err) {
+		case listen.IsTimeout(err):
 			return errSlowTalk
-		}
-		if err != nil {
+		case isFinal(err):
+			return c.turnAway(&m, err)
+		case err != nil:
 			return err
-		}
-		if m.Method == "" {
-			continue
 		}
 
 		a, refusal := c.handle(ctx, &m)
-		_, err = c.conn.Write(a.appendTo(nil, &m, refusal))
+		if isFinal(refusal) {
+			return c.turnAway(&m, refusal)
+		}
 
-		switch {
-		case err != nil || c.isStarted:
-			return err
-		case m.Method == "TEARDOWN":
+		text := a.appendTo(nil, &m, refusal)
+		if m.Method == "TEARDOWN" && refusal == nil {
+			c.farewell = text
 			return errTeardown
-		case errors.Is(refusal, errTunnel):
-			return refusal
+		}
+
+		if c.isOnStandby() {
+			c.allow(standbyTimeout)
+		}
+
+		_, err = c.conn.Write(text)
+		if err != nil {
+			return err
 		}
 	}
 
-	return errTooMany
+	return nil
 }
 
-func (c *client) interrupt() { _ = c.conn.Close() }
+// turnAway ends the session, and sends a refusal as the connection's last answer.
+func (c *client) turnAway(m *rtspwire.Message, refusal error) error {
+	c.release(refusal)
+	c.refusal = refusal
+	sendLast(c.conn, answer{}.appendTo(nil, m, refusal))
+
+	return refusal
+}
 
 // handle answers a request before the start. It may wait for the gate and for the origin.
 func (c *client) handle(ctx context.Context, m *rtspwire.Message) (a answer, err error) {
 	c.refusal = nil
+	unsupported := unsupportedOptions(m)
 
 	switch {
 	case strings.HasPrefix(m.Version, "HTTP/"):
 		err = errTunnel
 	case m.Version != "RTSP/1.0":
 		err = errVersion
-	case m.Header.Get("Require") != "": // such as the back channel of ONVIF; the client then asks without it
-		a.header = []string{"Unsupported: " + m.Header.Get("Require")}
+	case unsupported != "":
+		a.header = []string{"Unsupported: " + unsupported}
 		err = errOption
-	case m.Method == "DESCRIBE" || m.Method == "ANNOUNCE":
-		err = c.admit(ctx, m)
-		if err == nil {
-			return c.openOrRelay(ctx, m)
-		}
+	case m.Method == "ANNOUNCE", m.Method == "DESCRIBE" && !c.isDescribedAgain(m):
+		return c.attempt(ctx, m)
 	case m.Method == "SETUP" && c.routes == nil && !c.request.Publish:
 		return c.setUpFirst(ctx, m)
-	case m.Method == c.startMethod() && slices.ContainsFunc(c.routes, route.isSetUp):
+	case m.Method == c.startMethod() && c.hasTransport():
 		return c.releaseOnError(c.start(c.session.Context())) //nolint:contextcheck // as above
 	default:
 		a, err = c.control(m)
@@ -133,6 +135,23 @@ func (c *client) handle(ctx context.Context, m *rtspwire.Message) (a answer, err
 	c.refusal = err
 
 	return a, err
+}
+
+// unsupportedOptions lists those that a request requires (RFC 2326, section 12.32). It leaves out the back channel of
+// ONVIF: the SDP has no such track, so the client goes on without. Not all of them ask again after a refusal.
+func unsupportedOptions(m *rtspwire.Message) string {
+	const backChannel = "www.onvif.org/ver20/backchannel"
+
+	options := strings.Fields(strings.ReplaceAll(strings.Join(m.Header.Values("Require"), ","), ",", " "))
+
+	return strings.Join(slices.DeleteFunc(options, func(option string) bool { return option == backChannel }), ", ")
+}
+
+func (c *client) hasTransport() bool { return slices.ContainsFunc(c.routes, route.isSetUp) }
+
+// isDescribedAgain reports whether a DESCRIBE is for the stream that the player has set up. It then keeps its session.
+func (c *client) isDescribedAgain(m *rtspwire.Message) bool {
+	return m.Target == c.described && !c.request.Publish && c.hasTransport()
 }
 
 // control answers the requests that need no origin, before and after the start. It does not block.
@@ -144,13 +163,26 @@ func (c *client) control(m *rtspwire.Message) (answer, error) {
 		return c.inSession(), nil
 	case "SETUP":
 		return c.setUp(m)
-	case "PAUSE", "PLAY", "RECORD", "DESCRIBE", "ANNOUNCE":
-		isPause := m.Method == "PAUSE"
-		if !c.isStarted || (!isPause && m.Method != c.startMethod()) {
+	case "DESCRIBE":
+		if !c.isDescribedAgain(m) {
 			return answer{}, errOrder
 		}
 
-		c.isPaused = isPause
+		return c.sdpAnswer(), nil
+	case "PAUSE":
+		if !c.hasTransport() {
+			return answer{}, errOrder
+		}
+
+		c.isPaused = c.isStarted
+
+		return c.inSession(), nil
+	case "PLAY", "RECORD", "ANNOUNCE":
+		if !c.isStarted || m.Method != c.startMethod() {
+			return answer{}, errOrder
+		}
+
+		c.isPaused = false
 
 		return c.inSession(), nil
 	default:
@@ -175,6 +207,28 @@ func (c *client) inSession(header ...string) answer {
 	return answer{header: header}
 }
 
+// attempt answers a DESCRIBE or ANNOUNCE that needs a new session.
+func (c *client) attempt(ctx context.Context, m *rtspwire.Message) (answer, error) {
+	if c.refusals >= maxRefusals {
+		return answer{}, errTooManyRefusals
+	}
+
+	a, err := c.admitAndOpen(ctx, m)
+	c.countRefusal(m, err)
+
+	return a, err
+}
+
+func (c *client) admitAndOpen(ctx context.Context, m *rtspwire.Message) (answer, error) {
+	err := c.admit(ctx, m)
+	if err != nil {
+		c.refusal = err
+		return answer{}, err
+	}
+
+	return c.openOrRelay(ctx, m)
+}
+
 // admit takes the client through the gate. It ends an earlier session of the connection.
 func (c *client) admit(ctx context.Context, m *rtspwire.Message) (err error) {
 	isRepeat := c.takeLogin(m)
@@ -184,11 +238,6 @@ func (c *client) admit(ctx context.Context, m *rtspwire.Message) (err error) {
 
 	c.release(nil)
 
-	c.attempts++
-	if c.attempts > maxAttempts {
-		return &proxy.LimitError{Limit: "attempts of one connection", PerClient: true}
-	}
-
 	c.identity, err = identifyClient(c.config, m.Target, http.Header(m.Header))
 	if err != nil {
 		return err
@@ -196,7 +245,7 @@ func (c *client) admit(ctx context.Context, m *rtspwire.Message) (err error) {
 
 	c.pull.Client = c.addr
 	c.request.Client = c.addr
-	c.request.Connected = c.acceptedAt
+	c.request.Connected = c.allowance.since
 	c.request.Publish = m.Method == "ANNOUNCE"
 	c.request.Shared = !c.request.Publish && c.config.Source != nil && c.unpulled != c.request.Stream
 	c.request.Movable = !c.request.Shared
@@ -220,7 +269,7 @@ func (c *client) admit(ctx context.Context, m *rtspwire.Message) (err error) {
 
 	c.session = session
 	c.sessionID = rand.Text()[:16]
-	c.stopWatch = context.AfterFunc(session.Context(), c.interrupt) //nolint:contextcheck // it comes from ctx
+	c.stopWatch = context.AfterFunc(session.Context(), c.closer()) //nolint:contextcheck // it comes from ctx
 
 	return nil
 }
@@ -247,15 +296,26 @@ func (c *client) open(ctx context.Context, m *rtspwire.Message) (a answer, err e
 
 	c.session.Meter().MeasureViewer(meter.AtRest{}) // a recorder may only test the address
 
-	path, _, _ := strings.Cut(m.Target, "?")
-	c.base = strings.TrimSuffix(path, "/") + "/"
+	c.described = m.Target
+	c.base = baseOf(m.Target)
 	c.media, err = parseDescription(c.media.text) // for the controls that the player gets
 
-	return answer{header: []string{"Content-Base: " + c.base}, sdp: c.media.text}, err
+	return c.sdpAnswer(), err
+}
+
+func (c *client) sdpAnswer() answer {
+	return answer{header: []string{"Content-Base: " + c.base}, sdp: c.media.text}
 }
 
 // start answers the first PLAY or RECORD.
 func (c *client) start(ctx context.Context) (answer, error) {
+	if c.origin != nil && !c.request.Publish {
+		err := c.refreshOrigin(ctx)
+		if err != nil {
+			return answer{}, err
+		}
+	}
+
 	var entries []string
 
 	if c.feed != nil {

@@ -42,11 +42,14 @@ var dialogues = map[string]string{
 	"DESCRIBE rtsp://h/a RTSP/1.0\nX-Srsx-Hop: peer\n\n": " 508 ",
 	"ANNOUNCE rtsp://h/a RTSP/1.0\n\n":                   " 400 the SDP",
 
-	strings.Repeat(describe, 5):                        " 429 ",
-	"SETUP rtsp://h/live/a RTSP/1.0\n\n":               " 455 ",
-	setUp + "RTP/AVP/TCP\n\n":                          "interleaved=0-1",
-	describe + "PLAY * RTSP/1.0\n\n":                   " 455 ",
-	describe + "SETUP rtsp://h/trackID=2 RTSP/1.0\n\n": " 404 ",
+	strings.Repeat("DESCRIBE rtsp://h/live/../a RTSP/1.0\n\n"+describe, 5): " 429 ",
+
+	describe + "PAUSE * RTSP/1.0\n\n":                             " 455 ",
+	describe + "SETUP rtsp://h/live/a?t=1/trackID=2 RTSP/1.0\n\n": " 404 ",
+	"SETUP rtsp://h/live/a RTSP/1.0\n\n":                          " 455 ",
+	setUp + "RTP/AVP/TCP\n\n":                                     "interleaved=0-1",
+	describe + "PLAY * RTSP/1.0\n\n":                              " 455 ",
+	describe + "SETUP rtsp://h/trackID=2 RTSP/1.0\n\n":            " 404 ",
 
 	describe + setUp + "RTP/AVP;multicast\n\n":                  " 461 multicast",
 	describe + setUp + "RTP/AVP;client_port=53-54\n\n":          " 461 ",
@@ -54,7 +57,7 @@ var dialogues = map[string]string{
 	describe + setUp + "RTP/AVP/TCP;interleaved=255-256\n\n":    "interleaved=0-1",
 	describe + setUp + "RTP/AVP/TCP\n\nRECORD * RTSP/1.0\n\n":   " 455 ",
 
-	play + describe: " 455 ",
+	play + strings.Replace(describe, "/a", "/b", 1): " 455 ",
 
 	strings.Replace(record, "/a", "/locked", 1):                         " 455 ",
 	record + "$\x00\x00\x0d\x9f\x00ssttttSSRCx" + "PLAY * RTSP/1.0\n\n": " 455 ",
@@ -81,8 +84,35 @@ func TestEachRequestGetsAClearAnswer(t *testing.T) {
 		}
 	}
 
-	if n := strings.Count(s.talk(t, strings.Repeat("OPTIONS * RTSP/1.0\n\n", 70)), "200 OK"); n != 64 {
-		t.Errorf("%d requests are answered before a start; want 64", n)
+	for _, method := range []string{"OPTIONS", "TEARDOWN"} {
+		if n := strings.Count(s.talk(t, strings.Repeat(method+" * RTSP/1.0\n\n", 70)), "200 OK"); n != 64 {
+			t.Errorf("a stranger gets %d answers to %s; want 64", n, method)
+		}
+	}
+}
+
+// The client keeps its side open, so only the limit can end the connection.
+func TestInputPastALimitIsRefusedAtOnce(t *testing.T) {
+	const options = "OPTIONS * RTSP/1.0\nCSeq: 3\n"
+
+	s, _ := startPlainSite(t)
+
+	for text, want := range map[string]string{
+		"hello\r\n\r\n":                               " 400 ",
+		strings.Repeat("a", 20_000):                   " 413 ",
+		strings.Repeat("\n", 300_000):                 " 413 ",
+		options + strings.Repeat("A: 1\n", 70):        " 413 the request is too large\r\nCSeq: 3\r\n",
+		options + "Content-Length: 300000\n\n":        " 413 the request is too large\r\nCSeq: 3\r\n",
+		play + options + "Content-Length: 300000\n\n": " 413 the request is too large\r\nCSeq: 3\r\n",
+		strings.Repeat(options+"\n", 65):              " 429 ",
+	} {
+		conn := rtsptest.Dial(t, s.addr).Conn
+		_, _ = io.WriteString(conn, text)
+		answers, _ := io.ReadAll(conn)
+
+		if !strings.Contains(string(answers), want) {
+			t.Errorf("%d bytes from %.40q get %q; want %q", len(text), text, answers, want)
+		}
 	}
 }
 

@@ -1,12 +1,9 @@
 package rtsp
 
 import (
-	"io"
 	"sync"
-	"time"
 
 	"srsx/proxy/transport/datagram"
-	"srsx/proxy/transport/listen"
 	"srsx/proxy/transport/relay"
 	"srsx/proxy/transport/rtspwire"
 )
@@ -80,7 +77,7 @@ func (e *endpoint) flush(routes []route) {
 
 func (e *endpoint) isCongested() bool { return e.backlog >= congestion }
 
-// hangUp delivers the backlog and closes. It blocks, since a close with unread bytes could destroy the last ones sent.
+// hangUp delivers the backlog and closes. It blocks.
 func (e *endpoint) hangUp() {
 	conn, unsent, err := e.socket.Detach()
 	if err != nil {
@@ -88,10 +85,5 @@ func (e *endpoint) hangUp() {
 	}
 	defer conn.Close()
 
-	_ = conn.SetDeadline(time.Now().Add(lingerTimeout)) // the write reports a closed connection
-
-	_, err = conn.Write(unsent)
-	if err == nil && listen.CloseWrite(conn) == nil {
-		_, _ = io.Copy(io.Discard, conn)
-	}
+	sendLast(conn, unsent)
 }

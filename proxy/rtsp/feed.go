@@ -21,9 +21,8 @@ func (c *client) openOrRelay(ctx context.Context, m *rtspwire.Message) (answer, 
 
 	c.release(err)
 	c.unpulled = c.request.Stream
-	c.attempts-- // it is still the same request
 
-	return c.handle(ctx, m)
+	return c.admitAndOpen(ctx, m)
 }
 
 // openFeed joins a player to the pull of its stream.

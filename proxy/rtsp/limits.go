@@ -4,11 +4,13 @@ import "time"
 
 // The dialogue before PLAY or RECORD.
 const (
-	setupTimeout = 30 * time.Second
-	maxSetupSize = 256 << 10 // bytes from the client
-	maxRequests  = 64
-	maxAttempts  = 4 // DESCRIBE or ANNOUNCE, so one connection cannot try many passwords
-	maxTracks    = 16
+	setupTimeout   = 30 * time.Second
+	standbyTimeout = 90 * time.Second // since a player's last request; it is promised 60 s, and may use them up
+	freshFor       = 10 * time.Second // how long after DESCRIBE an origin's answer still serves for PLAY
+	maxSetupSize   = 256 << 10        // bytes from the client
+	maxRequests    = 64
+	maxRefusals    = 4 // of DESCRIBE or ANNOUNCE, so one connection cannot try many passwords
+	maxTracks      = 16
 
 	greetingTimeout = 3 * time.Second   // for an origin's first answer, so that the session fails over in time
 	answerTimeout   = 15 * time.Second  // for the others; MediaMTX waits 10 s for a source on demand

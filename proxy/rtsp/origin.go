@@ -23,12 +23,13 @@ import (
 
 // originConn is this peer's dialogue with one origin. It uses TCP and all tracks, whatever the client has chosen.
 type originConn struct {
-	conn    net.Conn
-	in      rtspwire.Reader
-	publish bool
-	url     string
-	header  []string // lines of each request
-	login   rtspwire.Login
+	conn     net.Conn
+	dialedAt time.Time
+	in       rtspwire.Reader
+	publish  bool
+	url      string
+	header   []string // lines of each request
+	login    rtspwire.Login
 
 	sequence  int
 	methods   string // that the origin offers; may be empty
@@ -42,11 +43,13 @@ type originConn struct {
 func (c *client) openFirstOrigin(ctx context.Context) (*originConn, error) {
 	const interval = 250 * time.Millisecond
 
+	began := time.Now()
+
 	for {
 		o, err := c.openOrigin(ctx, c.session)
 
 		isEarly := errors.Is(err, errNoStream) && c.config.IsStarting != nil && c.config.IsStarting(c.request.Stream)
-		if !isEarly || time.Since(c.acceptedAt) > answerTimeout || !jobs.Sleep(ctx, interval) {
+		if !isEarly || time.Since(began) > answerTimeout || !jobs.Sleep(ctx, interval) {
 			return o, err
 		}
 	}
@@ -81,7 +84,7 @@ func (c *client) dialOrigin(ctx context.Context, session proxy.Session) (*origin
 		}
 
 		o := &originConn{
-			conn: conn, publish: c.request.Publish, url: "rtsp://" + c.address, login: rtspwire.Login{Secret: c.login},
+			conn: conn, dialedAt: time.Now(), publish: c.request.Publish, url: "rtsp://" + c.address, login: rtspwire.Login{Secret: c.login},
 			header: []string{"User-Agent: srsx", hop.Header + ": " + mark},
 		}
 		if lb.IsEncrypted(session.Origin()) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"slices"
 	"sync"
 	"time"
 
@@ -107,7 +108,6 @@ func (x *exchange) attach() {
 		x.follower = follow.Start(x.session, failover.Config{Publish: x.request.Publish, StallLimit: follow.StallLimit}, x, first)
 		first.upstream = x.follower.First()
 		first.read(nil)
-		x.flush()
 	}
 
 	for channel, r := range x.routes {
@@ -150,7 +150,11 @@ func (x *exchange) flush() {
 		x.sent = 0
 	}
 
-	x.direction.pace()
+	if x.ctx.Err() == nil {
+		x.direction.pace()
+	} else {
+		x.toClient.socket.SetReading(false) // what follows TEARDOWN is for the next session
+	}
 }
 
 // readClient handles new bytes, after those that the dialogue has left.
@@ -164,6 +168,7 @@ func (x *exchange) readClient(b []byte) {
 
 		switch {
 		case err != nil:
+			x.toClient.queue(answer{}.appendTo(nil, &m, refusalOfInput(err)))
 			x.End(err)
 		case !isComplete:
 			return
@@ -173,17 +178,25 @@ func (x *exchange) readClient(b []byte) {
 			x.direction.fromClient(x.channelOf(m.Channel), m.Body, now)
 		}
 	}
+
+	x.in.Keep()
 }
 
 func (x *exchange) answer(m rtspwire.Message) {
 	a, err := x.control(&m)
-	x.toClient.queue(a.appendTo(nil, &m, err))
+	text := a.appendTo(nil, &m, err)
+
+	if m.Method == "TEARDOWN" {
+		x.farewell = text
+		x.End(errTeardown)
+
+		return
+	}
+
+	x.toClient.queue(text)
 
 	if !x.request.Publish {
 		x.measurePlayer()
-	}
-	if m.Method == "TEARDOWN" {
-		x.End(errTeardown)
 	}
 }
 
@@ -239,7 +252,8 @@ func (x *exchange) clientFailure(err error) error {
 // End implements [follow.Protocol]. It needs no lock, and only its first call counts.
 func (x *exchange) End(err error) { x.cancel(err) }
 
-// close closes all connections. A player gets its backlog only at the end of the stream, and not if it is cut.
+// close closes all connections, but the client's only without TEARDOWN. A player gets its backlog at the end of the stream,
+// and not if it is cut.
 func (x *exchange) close() {
 	x.End(panics.ErrPanic) // any other reason has come before
 	defer x.closing.Wait()
@@ -256,11 +270,28 @@ func (x *exchange) close() {
 	}
 
 	reason := context.Cause(x.ctx)
-	if !x.request.Publish && (proxy.IsNormalEnd(reason) || errors.Is(reason, proxy.ErrOriginEnded)) {
+
+	switch {
+	case errors.Is(reason, errTeardown):
+		x.closing.Go(x.handBack)
+	case !x.request.Publish && (proxy.IsNormalEnd(reason) || errors.Is(reason, proxy.ErrOriginEnded)):
 		x.hangUp(&x.toClient)
-	} else {
+	default:
 		x.toClient.socket.Close()
 	}
+}
+
+// handBack returns the client's connection to the dialogue. It waits for callbacks, so it must not hold the lock.
+func (x *exchange) handBack() {
+	defer panics.Recover(nil)
+
+	conn, unsent, err := x.toClient.socket.Detach()
+	if err != nil {
+		return // the answer then finds the connection closed
+	}
+
+	x.conn = conn
+	x.farewell = slices.Concat(unsent, x.farewell) // the backlog may end a frame that has begun
 }
 
 func (x *exchange) hangUp(e *endpoint) {

@@ -16,6 +16,7 @@ import (
 	"log/slog"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"srsx/lb"
@@ -27,6 +28,7 @@ import (
 	"srsx/proxy/ratelimit"
 	"srsx/proxy/transport/listen"
 	"srsx/proxy/transport/relay"
+	"srsx/proxy/transport/rtspwire"
 )
 
 // Config of a [Server]. Zero values mean the defaults.
@@ -42,18 +44,22 @@ type Config struct {
 
 	// IsStarting reports whether a channel on demand has just been started, so that its players should wait. Optional.
 	IsStarting func(lb.Stream) bool
+
+	freshFor time.Duration // default: the constant
 }
 
 // Server serves RTSP on one listener.
 type Server struct {
 	config   Config
 	refusals *ratelimit.RefusalLog
+	isClosed atomic.Bool // the listener
 }
 
 // NewServer returns a server.
 func NewServer(config Config) *Server {
 	config.Log = cmp.Or(config.Log, slog.New(slog.DiscardHandler))
 	config.Engine = cmp.Or(config.Engine, relay.New(0))
+	config.freshFor = cmp.Or(config.freshFor, freshFor)
 
 	return &Server{config: config, refusals: ratelimit.NewRefusalLog(config.Log, "rtsp")}
 }
@@ -62,6 +68,7 @@ func NewServer(config Config) *Server {
 func (s *Server) Serve(ctx context.Context, ln net.Listener) error {
 	var clients sync.WaitGroup
 	defer clients.Wait()
+	defer s.isClosed.Store(true)
 
 	for {
 		conn, err := ln.Accept()
@@ -82,8 +89,14 @@ func (s *Server) serve(ctx context.Context, conn net.Conn) {
 	defer listen.SlotOf(conn).Release()
 	defer conn.Close()
 
-	c := &client{config: &s.config, conn: conn, addr: inet.AddrPortOf(conn.RemoteAddr()), acceptedAt: time.Now()}
-	c.release(panics.Call(func() error { return c.run(ctx) }))
+	c := &connection{config: &s.config, conn: conn, in: rtspwire.Reader{IsStrict: true}, addr: inet.AddrPortOf(conn.RemoteAddr())}
+	defer func() { _ = c.conn.Close() }()
+
+	c.allow(setupTimeout)
+
+	for goesOn := true; goesOn; {
+		goesOn = s.serveUntilTeardown(ctx, &client{connection: c})
+	}
 
 	if errors.Is(c.refusal, lb.ErrNoOrigin) || errors.Is(c.refusal, proxy.ErrNotServed) {
 		c.refusal = fmt.Errorf("%w (an origin needs rtsp: [PORT]; to play without that, set -role both)", c.refusal)
@@ -91,4 +104,29 @@ func (s *Server) serve(ctx context.Context, conn net.Conn) {
 	if c.refusal != nil {
 		s.refusals.Log(c.addr, c.refusal)
 	}
+}
+
+// serveUntilTeardown reports whether the connection may have another session. After a hot restart, that one belongs to
+// the new process.
+func (s *Server) serveUntilTeardown(ctx context.Context, c *client) (goesOn bool) {
+	err := panics.Call(func() error { return c.run(ctx) })
+	wasAdmitted := c.routes != nil
+	c.release(err)
+
+	if !errors.Is(err, errTeardown) {
+		return false
+	}
+
+	if s.isClosed.Load() {
+		sendLast(c.conn, c.farewell)
+		return false
+	}
+
+	if wasAdmitted {
+		c.allow(standbyTimeout)
+	}
+
+	_, err = c.conn.Write(c.farewell)
+
+	return err == nil
 }

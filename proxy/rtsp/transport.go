@@ -35,10 +35,16 @@ func closeRoutes(routes []route) {
 	clear(routes)
 }
 
-// trackPart is the part of a URL that [controlOf] has made.
-var trackPart = regexp.MustCompile(`/trackID=\d+(\?|$)`)
+// trackPart is what a player has added to the URL of a stream: the last slash of [baseOf], and perhaps [controlOf].
+var trackPart = regexp.MustCompile(`/(?:trackID=\d+)?(\?|$)`)
 
-// setUpFirst serves a player that has the SDP from an earlier connection, as when ExoPlayer changes from UDP to TCP.
+// baseOf returns what precedes the controls of a stream's tracks.
+func baseOf(url string) string {
+	path, _, _ := strings.Cut(url, "?")
+	return strings.TrimSuffix(path, "/") + "/"
+}
+
+// setUpFirst serves a player that has the SDP from an earlier session, as when ExoPlayer changes from UDP to TCP.
 // Its first SETUP also counts as DESCRIBE, and so passes the gate.
 func (c *client) setUpFirst(ctx context.Context, m *rtspwire.Message) (answer, error) {
 	describe := *m
@@ -50,7 +56,11 @@ func (c *client) setUpFirst(ctx context.Context, m *rtspwire.Message) (answer, e
 		return answer{}, errOrder
 	}
 
-	_, err := c.handle(ctx, &describe)
+	if describe.Target+"/" == baseOf(c.described) { // the base lacks the query, which may have the key
+		describe.Target = c.described
+	}
+
+	_, err := c.attempt(ctx, &describe)
 	if err != nil {
 		return answer{}, err
 	}
@@ -67,7 +77,7 @@ func (c *client) setUp(m *rtspwire.Message) (a answer, err error) {
 		return a, errOrder
 	}
 
-	index := c.media.trackAt(m.Target)
+	index := c.trackOf(m.Target)
 	if index < 0 {
 		return a, errNoTrack
 	}
@@ -88,6 +98,16 @@ func (c *client) setUp(m *rtspwire.Message) (a answer, err error) {
 	}
 
 	return a, err
+}
+
+// trackOf returns the index of the track with a URL, or -1. For a player, the URL of the stream means the first track.
+func (c *client) trackOf(url string) int {
+	namesTrack := strings.Contains(url, "/trackID=")
+	if !c.request.Publish && !namesTrack && baseOf(url) == c.base {
+		return 0
+	}
+
+	return c.media.trackAt(url)
 }
 
 // useTransport sets the routes of a track's RTP and RTCP, and returns the transport for the answer.

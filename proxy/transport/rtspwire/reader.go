@@ -7,20 +7,28 @@ import (
 	"strings"
 )
 
+// What exceeds one of the first three limits is skipped, unless the reader is strict.
 const (
-	maxLine       = 16 << 10  // bytes; the rest of a line is skipped
-	maxHeaders    = 64        // further names and values are skipped
-	maxHeaderSize = 64 << 10  // bytes; the same
+	maxLine       = 16 << 10  // bytes
+	maxHeaders    = 64        // names with their values
+	maxHeaderSize = 64 << 10  // bytes
 	maxBody       = 256 << 10 // bytes
 	readSize      = 4 << 10   // bytes
 )
 
-// ErrTooLong is for a body of more than 256 KiB.
+// ErrTooLong is for a body of more than 256 KiB. A strict reader also has it for a line of more than 16 KiB, and for a
+// header of more than 64 lines or 64 KiB.
 var ErrTooLong = errors.New("RTSP message is too long")
+
+// ErrNotRTSP is from a strict reader, if the first lines up to an empty one start no message.
+var ErrNotRTSP = errors.New("not a message of RTSP")
 
 // Reader splits the bytes of a connection into messages. Like ffmpeg, it takes any line end, takes frames between the
 // lines of a header, and skips what it does not understand. A frame costs no allocation. The zero value is ready.
 type Reader struct {
+	// IsStrict is for a server, whose client must not wait for an answer to what was skipped.
+	IsStrict bool
+
 	input  []byte // not decoded yet
 	kept   []byte // holds the input between two reads
 	buffer []byte // of Read
@@ -30,6 +38,9 @@ type Reader struct {
 	fields     int     // of that header
 	size       int     // of that header, in bytes
 	awaitsBody bool
+
+	hasMessage bool // one has started so far
+	hasStray   bool // a line has started none
 }
 
 // Read blocks until the next message is complete.
@@ -63,16 +74,24 @@ func (r *Reader) Feed(b []byte) {
 	r.keep(b)
 }
 
+// Keep releases the bytes of Feed before Next has reported false. The body of the last message becomes invalid.
+func (r *Reader) Keep() { r.keep(nil) }
+
 // keep copies the input and more bytes to the reader's own memory.
 func (r *Reader) keep(more []byte) {
 	r.kept = append(append(r.kept[:0], r.input...), more...)
 	r.input = r.kept
 }
 
-// Next decodes a message into m, or reports false if that needs more bytes. Its only error is [ErrTooLong].
+// Next decodes a message into m, or reports false if that needs more bytes. Its errors are [ErrTooLong] and
+// [ErrNotRTSP]. They are final, and m then has the header so far, which may be nil.
 func (r *Reader) Next(m *Message) (isComplete bool, err error) {
 	for len(r.input) > 0 && !r.awaitsBody && !r.mayStartFrame() {
-		r.takeByte()
+		err = r.takeByte()
+		if err != nil && r.IsStrict {
+			*m = r.started
+			return false, err
+		}
 	}
 
 	if r.awaitsBody {
@@ -110,32 +129,60 @@ func (r *Reader) mayStartFrame() bool {
 	}
 }
 
-func (r *Reader) takeByte() {
+// takeByte returns why it has skipped something, if a strict reader must not.
+func (r *Reader) takeByte() error {
 	b := r.input[0]
 	r.input = r.input[1:]
 
 	if b == '\n' {
-		r.takeLine(strings.TrimSpace(string(r.line)))
+		line := strings.TrimSpace(string(r.line))
 		r.line = r.line[:0]
-	} else if len(r.line) < maxLine {
-		r.line = append(r.line, b)
+
+		return r.takeLine(line)
 	}
+
+	if len(r.line) == maxLine {
+		return ErrTooLong
+	}
+
+	r.line = append(r.line, b)
+
+	return nil
 }
 
-func (r *Reader) takeLine(line string) {
+func (r *Reader) takeLine(line string) error {
 	switch {
 	case r.started.Header == nil:
-		r.started = startOf(line)
-		r.fields = 0
-		r.size = 0
+		return r.takeFirstLine(line)
 	case line == "":
 		r.awaitsBody = true
-	case r.fields < maxHeaders && r.size < maxHeaderSize:
+	case r.fields == maxHeaders || r.size+len(line) > maxHeaderSize:
+		return ErrTooLong
+	default:
 		name, value, _ := strings.Cut(line, ":")
 		r.started.Header.Add(strings.TrimSpace(name), strings.TrimSpace(value))
 		r.fields++
 		r.size += len(line)
 	}
+
+	return nil
+}
+
+func (r *Reader) takeFirstLine(line string) error {
+	r.started = startOf(line)
+	r.fields = 0
+	r.size = 0
+
+	switch {
+	case r.started.Header != nil:
+		r.hasMessage = true
+	case line != "":
+		r.hasStray = true
+	case r.hasStray && !r.hasMessage:
+		return ErrNotRTSP
+	}
+
+	return nil
 }
 
 func (r *Reader) takeBody(m *Message) (isComplete bool, err error) {
@@ -145,6 +192,7 @@ func (r *Reader) takeBody(m *Message) (isComplete bool, err error) {
 	}
 
 	if size > maxBody {
+		*m = r.started
 		return false, ErrTooLong
 	}
 	if size > len(r.input) {

@@ -45,6 +45,47 @@ func TestMessagesAreBounded(t *testing.T) {
 	}
 }
 
+// No text is complete, so a reader that waits for more gets io.EOF.
+func TestStrictReaderRefusesAtOnce(t *testing.T) {
+	const start = "OPTIONS * RTSP/1.0\nCSeq: 3\n"
+
+	for text, want := range map[string]error{
+		start + strings.Repeat("a", 16<<10):                         io.EOF,
+		start + strings.Repeat("a", 16<<10+1):                       rtspwire.ErrTooLong,
+		start + strings.Repeat("A: 1\n", 63):                        io.EOF,
+		start + strings.Repeat("A: 1\n", 64):                        rtspwire.ErrTooLong,
+		start + strings.Repeat(strings.Repeat("a", 14_000)+"\n", 5): rtspwire.ErrTooLong,
+		"\r\n\r\nstray\r\n" + start:                                 io.EOF,
+		"stray\r\n\r\n":                                             rtspwire.ErrNotRTSP,
+	} {
+		r := rtspwire.Reader{IsStrict: true}
+
+		m, err := r.Read(strings.NewReader(text))
+		if !errors.Is(err, want) {
+			t.Errorf("%d bytes from %.40q give %v; want %v", len(text), text, err, want)
+		}
+		if errors.Is(err, rtspwire.ErrTooLong) && m.Header.Get("CSeq") != "3" {
+			t.Errorf("%d bytes from %.40q leave no CSeq for the answer", len(text), text)
+		}
+	}
+}
+
+func TestKeptInputOutlivesTheCallersBuffer(t *testing.T) {
+	var r rtspwire.Reader
+	var m rtspwire.Message
+
+	buffer := []byte("TEARDOWN * RTSP/1.0\n\nPLAY * RTSP/1.0\n\n")
+	r.Feed(buffer)
+	_, _ = r.Next(&m)
+
+	r.Keep()
+	clear(buffer)
+
+	if _, err := r.Next(&m); m.Method != "PLAY" {
+		t.Errorf("got %q, %v; want the second request", m.Method, err)
+	}
+}
+
 func TestNoValueStartsALine(t *testing.T) {
 	if got := string(rtspwire.AppendText(nil, []string{"A: \xff\r\nB: 2\x00"}, "")); got != "A: \xffB: 2\r\n\r\n" {
 		t.Errorf("got %q", got)

@@ -17,7 +17,8 @@ import (
 type Origin struct {
 	Addr   string
 	Kill   func()
-	Misses atomic.Int32 // so many DESCRIBE get 404
+	Misses atomic.Int32           // so many DESCRIBE get 404
+	SDP    atomic.Pointer[string] // at first the constant
 
 	SendsToEncoders atomic.Bool // it takes each for a player too
 
@@ -25,6 +26,7 @@ type Origin struct {
 
 	mu       sync.Mutex
 	players  map[net.Conn]bool // guarded by mu
+	conns    []net.Conn        // guarded by mu
 	requests []string          // guarded by mu
 }
 
@@ -37,6 +39,7 @@ func StartOrigin(tb testing.TB, offset uint32) *Origin {
 
 	ctx, cancel := context.WithCancel(context.Background())
 	o := &Origin{Addr: ln.Addr().String(), offset: offset, players: make(map[net.Conn]bool)}
+	o.SDP.Store(new(SDP))
 	o.Kill = func() {
 		_ = ln.Close()
 		cancel()
@@ -55,6 +58,10 @@ func StartOrigin(tb testing.TB, offset uint32) *Origin {
 
 func (o *Origin) serve(conn net.Conn) {
 	defer conn.Close()
+
+	o.mu.Lock()
+	o.conns = append(o.conns, conn)
+	o.mu.Unlock()
 
 	var in rtspwire.Reader
 	for m, err := in.Read(conn); err == nil; m, err = in.Read(conn) {
@@ -89,7 +96,7 @@ func (o *Origin) answer(conn net.Conn, m rtspwire.Message) {
 		lines[0] = "RTSP/1.0 401 Unauthorized"
 	}
 
-	_, _ = conn.Write(rtspwire.AppendText(nil, lines, map[string]string{"DESCRIBE": SDP}[m.Method]))
+	_, _ = conn.Write(rtspwire.AppendText(nil, lines, map[string]string{"DESCRIBE": *o.SDP.Load()}[m.Method]))
 }
 
 // Send gives all players a packet of RTP.
@@ -110,6 +117,18 @@ func (o *Origin) Send(channel int, b []byte) {
 	for conn := range o.players {
 		_, _ = conn.Write(rtspwire.AppendFrame(nil, channel, b))
 	}
+}
+
+// Disconnect closes the connections that have sent a request. The origin still takes new ones.
+func (o *Origin) Disconnect() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+
+	for _, conn := range o.conns {
+		_ = conn.Close()
+	}
+
+	o.conns = nil
 }
 
 // Players returns how many are connected.
