@@ -37,6 +37,7 @@ type client struct {
 	feed      Feed
 	routes    []route // by channel
 
+	shortage   error       // of ports at the last SETUP; the reason for the session's end, unless the client goes on by TCP
 	numberings []numbering // by track; only with a feed, from PLAY on
 
 	isChallenged bool // see challenge.go
@@ -236,6 +237,7 @@ func (c *client) admit(ctx context.Context, m *rtspwire.Message) (err error) {
 		return c.passLogin(ctx)
 	}
 
+	c.shortage = nil
 	c.release(nil)
 
 	c.identity, err = identifyClient(c.config, m.Target, http.Header(m.Header))
@@ -330,6 +332,7 @@ func (c *client) start(ctx context.Context) (answer, error) {
 	}
 
 	c.isStarted = true
+	c.shortage = nil
 
 	if entries == nil {
 		return c.inSession("Range: npt=0.000-"), nil
@@ -385,7 +388,7 @@ func (c *client) release(reason error) {
 	}
 
 	c.stopWatch()
-	c.session.End(reason)
+	c.session.End(cmp.Or(c.shortage, reason))
 	closeRoutes(c.routes)
 
 	if c.origin != nil {

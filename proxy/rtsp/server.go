@@ -19,6 +19,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/gate/identify"
@@ -42,10 +45,13 @@ type Config struct {
 	Source Source          // serves players; default: each connects to the origin
 	UDP    Ports           // default: none, so all clients use TCP
 
+	Metrics prometheus.Registerer // default: none
+
 	// IsStarting reports whether a channel on demand has just been started, so that its players should wait. Optional.
 	IsStarting func(lb.Stream) bool
 
-	freshFor time.Duration // default: the constant
+	freshFor  time.Duration // default: the constant
+	shortages prometheus.Counter
 }
 
 // Server serves RTSP on one listener.
@@ -55,11 +61,14 @@ type Server struct {
 	isClosed atomic.Bool // the listener
 }
 
-// NewServer returns a server.
+// NewServer returns a server. It panics if its metrics are registered already.
 func NewServer(config Config) *Server {
 	config.Log = cmp.Or(config.Log, slog.New(slog.DiscardHandler))
 	config.Engine = cmp.Or(config.Engine, relay.New(0))
 	config.freshFor = cmp.Or(config.freshFor, freshFor)
+	config.shortages = promauto.With(config.Metrics).NewCounter(prometheus.CounterOpts{
+		Name: "srsx_rtsp_port_shortages_total", Help: "Requests for UDP that found no free port in -rtsp-udp.",
+	})
 
 	return &Server{config: config, refusals: ratelimit.NewRefusalLog(config.Log, "rtsp")}
 }

@@ -90,6 +90,8 @@ func (c *client) setUp(m *rtspwire.Message) (a answer, err error) {
 			continue
 		}
 
+		c.shortage = nil
+
 		if c.request.Publish {
 			chosen += ";mode=record"
 		}

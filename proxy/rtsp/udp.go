@@ -73,7 +73,10 @@ func (c *client) useUDP(pair []route, clientPorts string) (string, error) {
 		closeRoutes(pair)
 	}
 
-	return "", fmt.Errorf("%w: no free port in -rtsp-udp: %w", errTransport, err)
+	c.config.shortages.Inc()
+	c.shortage = fmt.Errorf("%w: %w", &proxy.LimitError{Limit: "ports of -rtsp-udp"}, err)
+
+	return "", fmt.Errorf("%w: %w", errTransport, c.shortage)
 }
 
 // mayUseUDP is false with TLS, since the media would be readable, and behind a load balancer, which carries only TCP.

@@ -13,7 +13,7 @@ func (a *agent) startRTSP(ctx context.Context, engine *relay.Engine, flvEdge *ed
 	ports, _ := rtsp.ParsePorts(a.config.RTSPUDP) // validated
 	cfg := rtsp.Config{
 		Opener: a.router, VHosts: a.vhosts.With(a.balancer), Keys: a.guard.Keys(), NodeID: a.dir.NodeID(), Log: a.log, IsStarting: a.channels.IsStarting,
-		Engine: engine, UDP: ports,
+		Engine: engine, UDP: ports, Metrics: a.registry,
 	}
 	if flvEdge != nil {
 		cfg.Source = pulled.NewSource(flvEdge, a.balancer, a.log)
