@@ -43,7 +43,7 @@ type Request struct {
 	Viewer    string // its id; default: the one in Query
 
 	// Details for [Admission].
-	Host  string // without port
+	Host  string // with its port only by HTTP
 	Query string // raw, without the question mark; may hold secrets, so never log it
 	Page  string // URL of the page that embeds the player
 	// TcURL is the tcUrl that SRS would give its hooks: for RTMP the client's own, with port and

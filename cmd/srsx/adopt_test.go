@@ -22,7 +22,7 @@ func withoutLogin(text string) string { return drawnLogin.ReplaceAllString(text,
 // adoptCase is one run of srsx adopt. The texts that it wants may differ in their spaces. One that starts with "!" must be absent.
 type adoptCase struct {
 	name  string
-	text  string
+	text  string            // empty: the server has no file
 	files map[string]string // beside it
 	env   map[string]string
 	flags string
@@ -59,7 +59,10 @@ func (c adoptCase) run(t *testing.T, name string) adopted {
 
 	var out, errs strings.Builder
 	p := command.Process{Env: agenttest.Env(c.env), Stdout: &out, Stderr: &errs}
-	p.Args = append([]string{"srsx", "adopt", filepath.Join(dir, name), "-o", dir + "/peer", "-copy", dir + "/origin"}, strings.Fields(c.flags)...)
+	p.Args = append([]string{"srsx", "adopt", "-o", dir + "/peer", "-copy", dir + "/origin"}, strings.Fields(c.flags)...)
+	if c.text != "" {
+		p.Args = append(p.Args, filepath.Join(dir, name))
+	}
 	for key, value := range c.env {
 		p.Environ = append(p.Environ, key+"="+value)
 	}

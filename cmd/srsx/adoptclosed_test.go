@@ -82,7 +82,6 @@ func TestAdoptOpensNothingAtSRS(t *testing.T) {
 		{name: "wrong version", text: withVHost("hls { hls_ctx off; }"), flags: "-server-version 4", failure: "needs version 5"},
 		{name: "later version", text: withVHost(""), flags: "-server-version 9", report: []string{"only up to version 8"}},
 		{name: "SRS 4 has no variables", text: withVHost(""), flags: "-server-version 4", env: map[string]string{"SRS_LISTEN": "1"}, peer: []string{"rtmp: 1935"}},
-		{name: "no file", text: withVHost(""), env: map[string]string{"SRS_ENV_ONLY": "on"}, failure: "SRS_ENV_ONLY"},
 		{name: "no semicolon", text: unended, peer: []string{"access: {}"}, report: []string{`srs.conf:3: "tcp_nodelay" lacks its semicolon`, "to 6.0.134"}},
 		{name: "no semicolon at SRS 7", text: unended, flags: "-server-version 7", failure: "lacks its semicolon"},
 		{name: "no semicolon after a port", text: "listen 1935; http_server { enabled on; listen 8081\ndir www; }", peer: []string{"http: 8081 api"}},

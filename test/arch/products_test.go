@@ -23,7 +23,6 @@ var mayNameProducts = []string{
 	"proxy/origin/registration",       // the heartbeat
 	"proxy/origin/discovery/names.go", // the hooks that origins call
 	"proxy/gate/hook",                 // the hooks that peers call
-	"cmd/srsx/config/sections.go",     // "format: srs" of those hooks
 }
 
 // kindName matches the method Name of a kind.

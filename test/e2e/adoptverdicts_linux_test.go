@@ -74,7 +74,8 @@ func (d *differential) run() {
 	}
 
 	adopt := *adoptBinary + " adopt main" + d.ext
-	if strings.Contains(d.file, "on_play") && !d.program.IsAtLeast("7.0.176", "8.0.61") { // as adopt's report asks
+	hasOtherFormat := !d.program.IsAtLeast("7.0.176") || d.program.IsAtLeast("8.0")
+	if strings.Contains(d.file, "on_play") && hasOtherFormat { // as adopt's report asks
 		adopt += " -server-version " + strings.TrimPrefix(d.program.Name, "srs-")
 	}
 

@@ -28,16 +28,17 @@ const description = "It reads srs.conf or mediamtx.yml, and changes nothing. " +
 	"It prints a configuration with which a peer takes over the server's addresses, rules and hooks. " +
 	"On standard error, it prints what it cannot carry over, with the dangers first, the lines to change in the server's file, and the next steps.\n" +
 	"It fails if it cannot translate a guard, and at an unknown key or variable that may be one. " +
-	"Run it with the server's `SRS_` or `MTX_` variables, if the server has any."
+	"Run it with the server's `SRS_` or `MTX_` variables, if the server has any. For an SRS that runs by variables alone, name no file."
 
 const examples = `srsx adopt /usr/local/srs/conf/srs.conf
 srsx adopt mediamtx.yml -o srsx.yaml -copy origin.yml
+srsx adopt -o srsx.yaml -copy origin.conf
 srsx adopt srs.conf -origin-ip 10.0.0.6 -peers 10.0.0.5 -copy origin-2.conf`
 
 // Command returns the command "srsx adopt".
 func Command(p command.Process) *cli.Command {
 	return &cli.Command{
-		Name: "adopt", Usage: "plan how to put a peer in front of a running SRS or MediaMTX", ArgsUsage: "FILE", Category: command.Tools,
+		Name: "adopt", Usage: "plan how to put a peer in front of a running SRS or MediaMTX", ArgsUsage: "[FILE]", Category: command.Tools,
 		Description: description, UsageText: examples,
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "o", Usage: "write the peer's configuration to this new file"},
@@ -58,7 +59,8 @@ func Command(p command.Process) *cli.Command {
 
 // options are what the operator has chosen.
 type options struct {
-	path      string     // of the server's file
+	path      string // of the server's file, or noFileName
+	hasFile   bool
 	dir       string     // absolute; the server's working directory
 	env       config.Env // stands for the server's environment
 	environ   []string   // the same, as NAME=VALUE and sorted
@@ -77,6 +79,11 @@ var versionFlag = regexp.MustCompile(`^(\d{1,3}(\.\d{1,3}){0,2})?$`)
 func readOptions(args *cli.Context, p command.Process) (o options, err error) {
 	o = options{path: args.Args().First(), dir: args.String("dir"), env: p.Env, keepHooks: args.Bool("keep-hooks"), keepRTSP: args.Bool("keep-rtsp")}
 	o.keepMoQ = args.Bool("keep-moq")
+	o.hasFile = args.Args().Present()
+	if !o.hasFile {
+		o.path = noFileName
+	}
+
 	o.harmless = strings.Fields(strings.ReplaceAll(args.String("harmless"), ",", " "))
 	o.environ = slices.DeleteFunc(slices.Sorted(slices.Values(p.Environ)), func(variable string) bool {
 		name, value, _ := strings.Cut(variable, "=")
@@ -134,14 +141,10 @@ func run(args *cli.Context, process command.Process) error {
 		return fmt.Errorf("a peer would refuse what %s has: %w", o.path, err)
 	}
 
-	original, err := os.Stat(o.path)
+	origin := output{path: args.String("copy"), text: p.file.whole()}
+	origin.mode, err = p.modeOfCopy()
 	if err != nil {
 		return err
-	}
-
-	origin := output{path: args.String("copy"), text: p.file.whole(), mode: original.Mode().Perm()}
-	if p.hasNewSecrets {
-		origin.mode = peer.mode
 	}
 
 	err = create(peer, origin, output{path: args.String("firewall"), text: p.firewall(), mode: 0o644})
@@ -159,6 +162,23 @@ func run(args *cli.Context, process command.Process) error {
 	_, _ = io.WriteString(process.Stderr, "\n"+report)
 
 	return err
+}
+
+// modeOfCopy returns the permissions of the server's file, unless the copy has further secrets.
+func (p *plan) modeOfCopy() (os.FileMode, error) {
+	if p.hasNewSecrets {
+		return 0o600, nil
+	}
+	if !p.hasFile {
+		return 0o644, nil
+	}
+
+	original, err := os.Stat(p.path)
+	if err != nil {
+		return 0, err
+	}
+
+	return original.Mode().Perm(), nil
 }
 
 // output is a file to write. Its path is empty if the operator has not asked for it.

@@ -55,6 +55,7 @@ func (p *plan) adoptMediaMTX() error {
 		f.settings.add("strict-cors", "true")
 	}
 	f.turnOffMoQ()
+	f.keepLiveView()
 	f.carryTrustedProxies()
 	f.writeUsers()
 	f.closeTwins()
@@ -203,6 +204,22 @@ func (f *mtxFile) turnOffMoQ() {
 	f.variables = append(f.variables, "MTX_MOQ='no'") // an earlier version refuses the key, but ignores the variable
 	f.danger("From version 1.19 on, Media over QUIC is on by default. Clients get past the peer by it, at ports 8892 and 8893.",
 		"Start MediaMTX with MTX_MOQ=no. Or name its version with -server-version, and the copy turns it off.")
+}
+
+// keepLiveView lets the Web UI show streams by HLS. By WebRTC, a browser would have to reach the origin's moved port.
+func (f *mtxFile) keepLiveView() {
+	if !f.isOn("ui") || f.text("uiLiveProtocol") != "webrtc" {
+		return
+	}
+
+	what := "The Web UI at " + f.text("uiAddress") + " can no longer show streams by WebRTC, because that port has moved behind the peer."
+	if !f.serves("hls") {
+		f.note(what, "Turn on hls, and run adopt again. Or watch them at the peer.")
+		return
+	}
+
+	f.change("uiLiveProtocol", "hls")
+	f.note(what, "The copy lets it use HLS, which has more delay. Check that it plays your codecs.")
 }
 
 func (f *mtxFile) refusesOtherSites(protocol string) bool {

@@ -61,6 +61,10 @@ var (
 )
 
 func newPlan(o options) (*plan, error) {
+	if !o.hasFile {
+		return planWithoutFile(o)
+	}
+
 	file, err := readSource(o.path)
 	if err != nil {
 		return nil, err

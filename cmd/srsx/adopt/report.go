@@ -92,14 +92,20 @@ func (p *plan) report(peerPath, copyPath string) string {
 }
 
 func (p *plan) reportChanges(r *report, copyPath string) {
-	if copyPath == "" {
+	lines := p.file.diff()
+
+	switch {
+	case !p.hasFile:
+		lines = p.file.whole()
+		r.paragraph("", "SRS needs a file with these lines; -copy writes it. Start it with -c %s in place of -e.", cmp.Or(copyPath, "FILE"))
+	case copyPath == "":
 		r.paragraph("", "These lines move %s out of the way. Keep a backup, or let -copy FILE write a changed copy.", p.product)
-	} else {
+	default:
 		r.paragraph("", "These lines move %s out of the way. The copy %s has them already.", p.product, copyPath)
 	}
 
 	r.WriteString("\n")
-	for line := range strings.Lines(p.file.diff()) {
+	for line := range strings.Lines(lines) {
 		parts := strings.Split(strings.TrimSuffix(line, "\n"), "\t")
 		for i, part := range parts {
 			parts[i] = command.Printable(part)
@@ -118,6 +124,10 @@ func (p *plan) reportChanges(r *report, copyPath string) {
 func (p *plan) reportSecondOrigin(r *report, peerFile string) {
 	second := "origin-2" + filepath.Ext(p.path)
 	again := "srsx adopt " + command.ShellQuote(p.path)
+	if !p.hasFile {
+		second = "origin-2.conf"
+		again = "srsx adopt"
+	}
 	if p.serverVersion != "" {
 		again += " -server-version " + p.serverVersion
 	}

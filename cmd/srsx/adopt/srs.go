@@ -17,6 +17,7 @@ type srsPlanner struct {
 	sites    []*directive // the vhosts that are not turned off
 	unended  []*directive // those that lack their semicolon
 	rtmpPort string       // at the moved origin
+	apiPort  string       // the same; empty without an API
 
 	hasPlayHook bool     // on_play has moved to the peer
 	widePorts   []string // of SRT and RTSP, if the origin opens them at all addresses
@@ -40,7 +41,7 @@ func (p *plan) adoptSRS() error {
 	p.dir = p.resolve(s.value("work_dir")) // SRS changes to it after it has read the includes
 
 	steps := []func() error{
-		s.readVHosts, s.checkRole, s.moveRTMP, s.moveHTTP, s.moveAPI, s.moveRTC, s.moveSRT, s.moveRTSP, s.keepFamilies,
+		s.checkEnvOnly, s.readVHosts, s.checkRole, s.moveRTMP, s.moveHTTP, s.moveAPI, s.moveRTC, s.moveSRT, s.moveRTSP, s.keepFamilies,
 		s.checkSecurityVariables, s.moveGuards, s.checkMounts, s.carryTrust,
 	}
 	for _, step := range steps {
@@ -142,9 +143,13 @@ func (s *srsPlanner) change(path string, statements ...string) {
 		block = s.root.get(path)
 	}
 
+	needsVariable := block == nil && strings.Contains(path, ".") // only variables have turned on this inner block
+
 	for _, statement := range statements {
 		name, args, _ := strings.Cut(statement, " ")
-		if variable, words := s.variable(strings.TrimPrefix(path+"."+name, ".")); len(words) > 0 && strings.Join(words, " ") != args {
+
+		variable, words := s.variable(strings.TrimPrefix(path+"."+name, "."))
+		if (len(words) > 0 || needsVariable) && strings.Join(words, " ") != args {
 			s.variables = append(s.variables, variable+"='"+args+"'")
 		}
 		if block != nil {
@@ -152,7 +157,7 @@ func (s *srsPlanner) change(path string, statements ...string) {
 		}
 	}
 
-	if block == nil && !strings.Contains(path, ".") {
+	if block == nil && !needsVariable {
 		s.root.add(path + " { " + strings.Join(statements, "; ") + "; }")
 	}
 }
@@ -192,7 +197,7 @@ func (s *srsPlanner) readVHosts() error {
 func (s *srsPlanner) checkRole() error {
 	const guide = `See "Put srsx in front of your server" in the manual`
 
-	if len(s.values(s.root, "listen"))+len(s.values(s.root, "rtmp.listen")) == 0 {
+	if !s.hasRTMP() && s.hasFile {
 		return fmt.Errorf("%s has no listen for RTMP, so it is not the main file of SRS", s.path)
 	}
 
@@ -203,18 +208,26 @@ func (s *srsPlanner) checkRole() error {
 	return nil
 }
 
-func (s *srsPlanner) moveRTMP() error {
+func (s *srsPlanner) hasRTMP() bool {
+	return len(s.values(s.root, "listen"))+len(s.values(s.root, "rtmp.listen")) > 0
+}
+
+func (s *srsPlanner) moveRTMP() (err error) {
 	block := ""
 	if s.root.get("rtmp.listen") != nil && s.root.get("listen") == nil { // from 7.0.64 on; the older form wins
 		block = "rtmp"
 	}
 
-	addresses, err := s.addresses(strings.TrimPrefix(block+".listen", "."))
-	if err != nil {
-		return err
+	addresses := []address{{port: 1935}} // every origin needs RTMP, also if the peer does not offer it
+	if s.hasRTMP() {
+		addresses, err = s.addresses(strings.TrimPrefix(block+".listen", "."))
+		if err != nil {
+			return err
+		}
+
+		s.listen("rtmp", addresses...)
 	}
 
-	s.listen("rtmp", addresses...)
 	s.rtmpPort = s.movedPort(addresses[0])
 	s.origin.add("rtmp", s.rtmpPort)
 
@@ -308,6 +321,7 @@ func (s *srsPlanner) moveAPI() error {
 	port := s.movedPort(addresses[0])
 	s.change("http_api", "enabled on", "listen "+s.atOrigin(port))
 	s.origin.add("api", port)
+	s.apiPort = port
 
 	return cmp.Or(err, s.carryLogin(port))
 }
@@ -339,28 +353,33 @@ func (s *srsPlanner) carryLogin(port string) error {
 // there, and listens at all its addresses.
 func (s *srsPlanner) bindsAllPorts() bool { return s.oldest.Has(kind.Version{7, 0, 67}) }
 
-// moveListener gives the origin another port for one of those, and returns the old address.
-func (s *srsPlanner) moveListener(path string) (old address, port string, err error) {
-	addresses, err := s.addresses(path + ".listen")
+// moveListener gives the origin another port for one of those, and returns the old addresses.
+func (s *srsPlanner) moveListener(path string) (old []address, port string, err error) {
+	old, err = s.addresses(path + ".listen")
 	if err != nil {
-		return old, "", err
+		return nil, "", err
 	}
 
-	if slices.ContainsFunc(addresses, func(a address) bool { return a.String() != addresses[0].String() }) {
-		s.note(fmt.Sprintf("%s has several addresses, and the peer takes only %s.", path, addresses[0]), "Move the clients of the others to it.")
-	}
-
-	port = s.movedPort(addresses[0])
+	port = s.movedPort(old[0])
 	if s.bindsAllPorts() {
 		s.change(path, "listen "+s.atOrigin(port))
 	} else {
 		s.change(path, "listen "+port)
 	}
 
-	old = addresses[0]
-	old.isIPv6 = old.isIPv6 || slices.Contains(addresses, address{port: old.port, isIPv6: true})
-
 	return old, port, nil
+}
+
+// onlyFirst returns the address that the peer takes for a protocol by UDP, which has one listener.
+func (s *srsPlanner) onlyFirst(path string, addresses []address) address {
+	first := addresses[0]
+	if slices.ContainsFunc(addresses, func(a address) bool { return a.String() != first.String() }) {
+		s.note(fmt.Sprintf("%s has several addresses, and the peer takes only %s.", path, first), "Move the clients of the others to it.")
+	}
+
+	first.isIPv6 = first.isIPv6 || slices.Contains(addresses, address{port: first.port, isIPv6: true})
+
+	return first
 }
 
 func (s *srsPlanner) moveRTC() error {
@@ -373,7 +392,7 @@ func (s *srsPlanner) moveRTC() error {
 		return err
 	}
 
-	s.listenRTC(old)
+	s.listenRTC(s.onlyFirst("rtc_server", old))
 	s.carryCandidates()
 	if !s.isOn("rtc_server.tcp") {
 		s.origin.add("rtc", port)
@@ -392,19 +411,32 @@ func (s *srsPlanner) moveRTC() error {
 	return nil
 }
 
+// carryCandidates takes all addresses that SRS 8 would offer. An argument may name a variable with further ones.
 func (s *srsPlanner) carryCandidates() {
-	candidate := s.value("rtc_server.candidate")
-	if name, isVariable := strings.CutPrefix(candidate, "$"); isVariable {
-		candidate, _ = s.env(strings.ToUpper(name))
-		if candidate == "" {
+	var candidates []string
+	for _, arg := range s.values(s.root, "rtc_server.candidate") {
+		name, isVariable := strings.CutPrefix(arg, "$")
+		if !isVariable {
+			candidates = append(candidates, arg)
+			continue
+		}
+
+		value, _ := s.env(strings.ToUpper(name))
+		candidates = append(candidates, strings.Fields(value)...)
+		if value == "" {
 			s.note("The address for WebRTC is in the variable "+name+", which is not set here. The peer offers the address that each client has used.",
 				"If SRS runs with that variable, write its value after rtc-candidate: in the peer's file.")
 		}
 	}
 
-	if !slices.Contains([]string{"", "*", "0.0.0.0"}, candidate) {
-		s.settings.add("rtc-candidate", candidate)
+	var hosts []string
+	for _, candidate := range candidates {
+		if host := strings.Trim(candidate, "[]"); !slices.Contains([]string{"*", "0.0.0.0", "::"}, host) {
+			hosts = appendNew(hosts, host)
+		}
 	}
+
+	s.settings.add("rtc-candidate", hosts...)
 }
 
 func (s *srsPlanner) moveSRT() error {
@@ -417,7 +449,7 @@ func (s *srsPlanner) moveSRT() error {
 		return err
 	}
 
-	s.listen("srt", old)
+	s.listen("srt", s.onlyFirst("srt_server", old))
 	s.origin.add("srt", port)
 	for _, name := range []string{"app", "mode", "streamid"} {
 		if value := s.value("srt_server.default_" + name); value != "" {
@@ -443,7 +475,7 @@ func (s *srsPlanner) moveRTSP() error {
 		return err
 	}
 
-	s.listen("rtsp", old)
+	s.listen("rtsp", old...)
 	s.settings.add("rtsp-udp", "off")
 	s.origin.add("rtsp", port)
 	if !s.bindsAllPorts() {

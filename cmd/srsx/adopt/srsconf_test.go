@@ -15,7 +15,7 @@ func FuzzSRSConf(f *testing.F) {
 	f.Add(`rtmp { listen 1; } vhost "__defaultVhost__" { http_hooks { enabled on; on_play http://a/; } cluster { mode remote; origin a; } }`)
 
 	peers, _ := inet.ParseNetworks("127.0.0.1")
-	o := options{path: "srs.conf", dir: f.TempDir(), originIP: hostnet.Loopback(), peers: peers, env: func(string) (string, bool) { return "", false }}
+	o := options{path: "srs.conf", hasFile: true, dir: f.TempDir(), originIP: hostnet.Loopback(), peers: peers, env: func(string) (string, bool) { return "", false }}
 
 	f.Fuzz(func(t *testing.T, text string) {
 		text = strings.ReplaceAll(text, "include", "pid") // it would read the files of this host

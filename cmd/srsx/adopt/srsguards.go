@@ -243,8 +243,8 @@ func (s *srsPlanner) moveHooks() (hasMovedGuard bool, err error) {
 	return s.hasGuardingHook(), nil
 }
 
-// chooseHookFormat keeps the name under which the hook knows an HLS viewer's stream. A hook that guards only some
-// names would admit the viewer under another.
+// chooseHookFormat keeps the fields that the hook is used to. One that guards only some names would admit an HLS
+// viewer whose stream has another.
 func (s *srsPlanner) chooseHookFormat() {
 	plainNames := []kind.Version{{7, 0, 176}, {8, 0, 61}}
 	if !s.newest.Has(plainNames...) {
@@ -252,7 +252,18 @@ func (s *srsPlanner) chooseHookFormat() {
 		return
 	}
 
-	s.hooks.add("format", "srs")
+	if s.oldest.Has(kind.Version{8}) {
+		s.hooks.add("format", "srs-8")
+	} else {
+		s.hooks.add("format", "srs")
+	}
+
+	mayBeSRS8 := s.newest.Has(kind.Version{8}) && !s.oldest.Has(kind.Version{8})
+	if mayBeSRS8 && len(s.listeners["srt"])+len(s.listeners["rtc"]) > 0 {
+		s.note("For SRT, WHIP and WHEP, the hooks get param without a question mark, as from SRS 7. SRS 8 sends one.",
+			"If you have SRS 8, run adopt again with its -server-version, such as 8.0.99.")
+	}
+
 	if s.hasPlayHook && !s.oldest.Has(plainNames...) {
 		s.danger("For HLS, on_play gets the stream as cam. SRS before 7.0.176 sent cam.m3u8.",
 			"If your hook relies on that, run adopt again with the whole -server-version, such as 6.0.191.")

@@ -30,7 +30,12 @@ func (s *srsPlanner) judgeKeys() error {
 			"If that line is a directive, it has no effect today. To give it one, add the semicolon and run adopt again.")
 	}
 
-	err := s.chooseVersions(all, "4", last)
+	first := "4"
+	if !s.hasFile {
+		first = "5" // it has brought the variables
+	}
+
+	err := s.chooseVersions(all, first, last)
 	if err != nil {
 		return err
 	}

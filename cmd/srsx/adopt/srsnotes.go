@@ -27,6 +27,8 @@ func (s *srsPlanner) noteTheRest() {
 		s.noteSidePort("stream_caster", ports...)
 	}
 
+	s.noteAPIPaths()
+
 	if s.isOn("exporter") {
 		s.tie("The exporter stays at SRS, "+s.value("exporter.listen")+".", "Scrape each origin.")
 	}
@@ -40,6 +42,21 @@ func (s *srsPlanner) noteTheRest() {
 	}
 
 	s.noteEdge()
+}
+
+// noteAPIPaths names what the port of the API served, and the peer does not.
+func (s *srsPlanner) noteAPIPaths() {
+	if s.apiPort == "" {
+		return
+	}
+
+	callTheOrigin := "call the origin at " + s.atOrigin(s.apiPort) + "."
+	isGB28181 := func(caster *directive) bool { return cmp.Or(s.values(caster, "caster")...) == "gb28181" }
+	if slices.ContainsFunc(s.casters(), isGB28181) {
+		s.note("The peer does not serve /gb/v1/publish/, by which a SIP server announces each GB28181 camera.", "Let that server "+callTheOrigin)
+	}
+
+	s.note("The peer does not pass on SRS's /metrics and /api/v1/forwards/.", "If a program uses them, let it "+callTheOrigin)
 }
 
 func (s *srsPlanner) noteVHost(vhost *directive) {

@@ -113,6 +113,8 @@ func (h Hooks) urls() map[string][]string {
 	return map[string][]string{"on_publish": h.OnPublish, "on_play": h.OnPlay, "on_unpublish": h.OnUnpublish, "on_stop": h.OnStop}
 }
 
+func (h Hooks) format() hook.Format { return cmp.Or(hook.Format(strings.ToLower(h.Format)), hook.Own) }
+
 func (h Hooks) check() error {
 	urls := h.urls()
 	for _, key := range slices.Sorted(maps.Keys(urls)) {
@@ -126,8 +128,8 @@ func (h Hooks) check() error {
 	if fail := strings.ToLower(h.Fail); fail != "" && fail != "open" && fail != "closed" {
 		return fmt.Errorf("fail: %q is neither open nor closed", h.Fail)
 	}
-	if !slices.Contains([]string{"", "srsx", "srs", "old-srs", "srs-proxy"}, strings.ToLower(h.Format)) {
-		return fmt.Errorf("format: %q is not srsx, srs, old-srs or srs-proxy", h.Format)
+	if !slices.Contains(hook.Formats(), h.format()) {
+		return fmt.Errorf("format: %q is none of %v", h.Format, hook.Formats())
 	}
 	if !slices.Contains([]string{"", "valid", "any"}, strings.ToLower(h.Certificate)) {
 		return fmt.Errorf("certificate: %q is neither valid nor any", h.Certificate)
@@ -137,14 +139,10 @@ func (h Hooks) check() error {
 
 // Config returns the configuration of the hook client.
 func (h Hooks) Config() hook.Config {
-	isOldSRS := strings.EqualFold(h.Format, "old-srs")
-
 	return hook.Config{
 		OnPublish: h.OnPublish, OnPlay: h.OnPlay, OnUnpublish: h.OnUnpublish, OnStop: h.OnStop,
 		Timeout: h.Timeout, Cache: h.Cache, FailOpen: strings.EqualFold(h.Fail, "open"),
-		SRSFormat: isOldSRS || strings.EqualFold(h.Format, "srs"), OldSRS: isOldSRS,
-		SRSProxyFormat: strings.EqualFold(h.Format, "srs-proxy"),
-		AnyCertificate: strings.EqualFold(h.Certificate, "any"),
+		Format: h.format(), AnyCertificate: strings.EqualFold(h.Certificate, "any"),
 	}
 }
 

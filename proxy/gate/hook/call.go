@@ -34,9 +34,9 @@ type call struct {
 	App       string `json:"app"`
 	TcURL     string `json:"tcUrl"`
 	Stream    string `json:"stream"`
-	Param     string `json:"param"` // with its question mark, unless Config.SRSFormat omits it
+	Param     string `json:"param"` // with its question mark, unless the format omits it
 	StreamURL string `json:"stream_url"`
-	StreamID  string `json:"stream_id,omitempty"` // only with Config.SRSFormat
+	StreamID  string `json:"stream_id,omitempty"` // only in the formats of SRS
 	PageURL   string `json:"pageUrl"`
 	Clients   int    `json:"clients,omitempty"` // for a player, which it includes
 	KeyID     string `json:"key_id,omitempty"`  // of its stream key; SRS has no such field
@@ -114,12 +114,14 @@ func (h *Hooks) callOf(action string, id uint64, r proxy.Request) call {
 		c.Param = "?" + r.Query
 	}
 
-	config := h.config.Load()
-	if config.SRSFormat {
-		c.writeAsSRS(&r, config)
-	}
-	if config.SRSProxyFormat {
+	switch format := h.config.Load().Format; format {
+	case OldSRS, SRS:
+		c.writeAsSRS(&r, format)
+	case SRS8:
+		c.writeAsSRS8(&r)
+	case SRSProxy:
 		c.writeAsSRSProxy(&r)
+	default:
 	}
 
 	return c
@@ -134,7 +136,7 @@ func (h *caller) send(ctx context.Context, config *Config, to string, c call) er
 	if config.AnyCertificate {
 		client = h.unverified
 	}
-	if config.SRSProxyFormat {
+	if config.Format == SRSProxy {
 		client = &http.Client{Transport: client.Transport} // it follows redirects
 	}
 
@@ -178,7 +180,7 @@ func (c *Config) post(ctx context.Context, client *http.Client, to string, field
 	}
 
 	err = parseResponse(name, response.StatusCode, answer)
-	if err == nil && c.SRSFormat && !isYesToSRS(answer) {
+	if err == nil && c.Format.isOfSRS() && !isYesToSRS(answer) {
 		return fmt.Errorf("%w: %s answers %.20q, which SRS does not take for a yes", proxy.ErrForbidden, name, answer)
 	}
 

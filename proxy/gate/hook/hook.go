@@ -34,12 +34,8 @@ type Config struct {
 	Cache time.Duration
 	// FailOpen admits a client when a hook gives no decision.
 	FailOpen bool
-	// SRSFormat writes the fields as SRS does for each protocol. Otherwise they are alike for all protocols.
-	SRSFormat bool
-	// OldSRS makes SRSFormat name an HLS viewer's stream as SRS did before 7.0.176: cam.m3u8 for cam.
-	OldSRS bool
-	// SRSProxyFormat writes the fields, and follows redirects, as SRS's own proxy does. It excludes SRSFormat.
-	SRSProxyFormat bool
+	// Format says for which program the hooks were written; default [Own].
+	Format Format
 	// AnyCertificate accepts any certificate of an https URL, as SRS does.
 	AnyCertificate bool
 	// CheckAddr may refuse an address, after a name has been resolved; default: all are allowed.

@@ -368,15 +368,15 @@ func TestAddressWithoutAHostGetsItsVhost(t *testing.T) {
 
 func TestFormatOfSRSDependsOnTheProtocol(t *testing.T) {
 	for _, c := range []struct {
-		protocol          lb.Protocol
-		kind, tcURL, want string
+		protocol                 lb.Protocol
+		kind, tcURL, want, want8 string
 	}{
-		{lb.RTMP, "rtmp", "rtmp://a:1935/live", "rtmp://a:1935/live ?token=a&b=c"},
-		{lb.HTTP, "flv", "", "rtmp://__defaultVhost__/live ?token=a&b=c"},
-		{lb.HTTP, "hls", "", "http://cdn.example.com/live ?token=a&b=c"},
-		{lb.SRT, "srt", "", "srt://cdn.example.com/live b=c&vhost=cdn.example.com&token=a"},
-		{lb.RTC, "whep", "", " token=a&b=c"},
-		{lb.RTC, "whip", "webrtc://a/live", "webrtc://a/live ?token=a&b=c&upstream=rtc"},
+		{lb.RTMP, "rtmp", "rtmp://a:1935/live", "rtmp://a:1935/live ?token=a&b=c", "rtmp://a:1935/live ?token=a&b=c"},
+		{lb.HTTP, "flv", "", "rtmp://__defaultVhost__/live ?token=a&b=c", "http://cdn.example.com/live ?token=a&b=c"},
+		{lb.HTTP, "hls", "", "http://cdn.example.com/live ?token=a&b=c", "http://cdn.example.com/live ?token=a&b=c"},
+		{lb.SRT, "srt", "", "srt://cdn.example.com/live b=c&vhost=cdn.example.com&token=a", "srt://cdn.example.com/live ?b=c&vhost=cdn.example.com&token=a"},
+		{lb.RTC, "whep", "", " token=a&b=c", "webrtc://cdn.example.com/live ?token=a&b=c"},
+		{lb.RTC, "whip", "webrtc://a/live", "webrtc://a/live ?token=a&b=c&upstream=rtc", "webrtc://a/live ?token=a&b=c&upstream=rtc"},
 	} {
 		s := newServer(t, respond(200, "0"))
 		r := request(nil)
@@ -385,8 +385,8 @@ func TestFormatOfSRSDependsOnTheProtocol(t *testing.T) {
 		r.TcURL = c.tcURL
 		r.Publish = c.kind == "whip"
 
-		for _, asSRS := range []bool{true, false} {
-			_, _ = open(t, hook.Config{OnPlay: []string{s.URL}, OnPublish: []string{s.URL}, SRSFormat: asSRS}).Admit(t.Context(), 1, r)
+		for _, format := range []hook.Format{hook.SRS, hook.Own, hook.SRS8} {
+			_, _ = open(t, hook.Config{OnPlay: []string{s.URL}, OnPublish: []string{s.URL}, Format: format}).Admit(t.Context(), 1, r)
 		}
 
 		calls := s.calls("on_" + r.Direction())
@@ -396,21 +396,24 @@ func TestFormatOfSRSDependsOnTheProtocol(t *testing.T) {
 		if got := calls[1]; got["param"] != "?token=a&b=c" || got["stream_id"] != "" {
 			t.Errorf("%s by default: %v", c.kind, got)
 		}
+		if got := calls[2]; got["tcUrl"]+" "+got["param"] != c.want8 {
+			t.Errorf("%s as SRS 8: %v; want %s", c.kind, got, c.want8)
+		}
 	}
 }
 
 func TestOnlyTheOldFormatOfSRSNamesThePlaylist(t *testing.T) {
-	for isOld, want := range map[bool]string{false: "cam http://a:8080/live", true: "cam.m3u8 http://a/live"} {
+	for format, want := range map[hook.Format]string{hook.SRS: "cam http://a:8080/live", hook.OldSRS: "cam.m3u8 http://a/live"} {
 		s := newServer(t, respond(200, "0"))
 		r := request(nil)
 		r.Protocol = lb.HTTP
 		r.Kind = "hls"
 		r.Host = "a:8080"
 
-		_, _ = open(t, hook.Config{OnPlay: []string{s.URL}, SRSFormat: true, OldSRS: isOld}).Admit(t.Context(), 1, r)
+		_, _ = open(t, hook.Config{OnPlay: []string{s.URL}, Format: format}).Admit(t.Context(), 1, r)
 
 		if got := s.calls("on_play")[0]; got["stream"]+" "+got["tcUrl"] != want {
-			t.Errorf("with OldSRS %t: %v; want %s", isOld, got, want)
+			t.Errorf("as %s: %v; want %s", format, got, want)
 		}
 	}
 }
@@ -432,8 +435,8 @@ func TestFormatOfSRSAdmitsOnlyOnItsYes(t *testing.T) {
 	for answer, isYes := range map[string]bool{"0": true, "{\"code\": 0}\n": true, "0\n": false, "\uFEFF0": false, `{"Code":0}`: false} {
 		s := newServer(t, respond(200, answer))
 
-		for _, asSRS := range []bool{true, false} {
-			_, err := open(t, hook.Config{OnPlay: []string{s.URL}, SRSFormat: asSRS}).Admit(t.Context(), 1, request(nil))
+		for format, asSRS := range map[hook.Format]bool{hook.SRS: true, hook.SRS8: true, hook.Own: false} {
+			_, err := open(t, hook.Config{OnPlay: []string{s.URL}, Format: format}).Admit(t.Context(), 1, request(nil))
 			if (err == nil) != (isYes || !asSRS) {
 				t.Errorf("%q, as SRS %t: %v", answer, asSRS, err)
 			}
@@ -459,7 +462,7 @@ func TestFormatOfSRSProxy(t *testing.T) {
 		r.Host = test.host
 		r.Query = test.query
 
-		_, _ = open(t, hook.Config{OnPlay: []string{s.URL}, SRSProxyFormat: true}).Admit(t.Context(), 1, r)
+		_, _ = open(t, hook.Config{OnPlay: []string{s.URL}, Format: hook.SRSProxy}).Admit(t.Context(), 1, r)
 
 		call := s.calls("on_play")[0]
 		if got := call["vhost"] + " " + call["stream_url"] + " " + call["tcUrl"] + " " + call["param"]; got != test.want {

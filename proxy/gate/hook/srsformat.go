@@ -14,7 +14,7 @@ import (
 )
 
 // writeAsSRS changes the fields that SRS writes in another way for each protocol.
-func (c *call) writeAsSRS(r *proxy.Request, config *Config) {
+func (c *call) writeAsSRS(r *proxy.Request, format Format) {
 	c.StreamID = srs.ID(r.Stream.String())
 
 	switch {
@@ -23,7 +23,7 @@ func (c *call) writeAsSRS(r *proxy.Request, config *Config) {
 	case r.Protocol == lb.SRT:
 		c.Param = srtParam(r)
 		c.TcURL = "srt://" + cmp.Or(r.Host, c.VHost) + "/" + c.App
-	case r.Kind.IsPolled() && !config.OldSRS:
+	case r.Kind.IsPolled() && format != OldSRS:
 		c.TcURL = "http://" + r.Host + "/" + c.App
 	case r.Kind.IsPolled():
 		query := urltext.SRSQuery(r.Query)
@@ -31,6 +31,18 @@ func (c *call) writeAsSRS(r *proxy.Request, config *Config) {
 		c.Stream += ".m3u8"
 	case r.Protocol == lb.HTTP:
 		c.TcURL = "rtmp://" + c.VHost + "/" + c.App
+	}
+}
+
+// writeAsSRS8 is writeAsSRS with what SRS 8 has made alike for all protocols.
+func (c *call) writeAsSRS8(r *proxy.Request) {
+	c.writeAsSRS(r, SRS)
+
+	if c.Param != "" && c.Param[0] != '?' {
+		c.Param = "?" + c.Param
+	}
+	if r.Protocol == lb.HTTP || r.Protocol == lb.RTC {
+		c.TcURL = srs.TcURL(*r)
 	}
 }
 

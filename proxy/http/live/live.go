@@ -52,13 +52,13 @@ func (s *Server) Serve(w *http1.Writer, r *http1.Request, originQuery string) {
 	request.Protocol = lb.HTTP
 	request.Kind = proxy.Kind(strings.TrimPrefix(target.Ext, "."))
 	request.Client = r.Client
+	request.Host = r.Host
 	request.Page = r.Referer()
 	request.UserAgent = proxy.NewUserAgent(r.UserAgent())
 	request.FromPeer = r.Header.Get(hop.Header) != ""
 	_, request.Pass = hop.CutPass(r.Header.Get(hop.Header))
 	if s.Edges[target.Ext] != nil {
 		request.Shared = true
-		request.Host = r.Host
 		request.Query = r.URL.RawQuery
 	}
 	request.Movable = !request.Shared
