@@ -41,7 +41,7 @@ func TestAdoptTakesAnSRSWithoutAFile(t *testing.T) {
 				"SRS_VHOST_HTTP_HOOKS_ENABLED": "on", "SRS_VHOST_HTTP_HOOKS_ON_PLAY": "http://a/",
 			},
 			peer:   []string{"rtmp: 1936 http: 8080", `on_play: "http://a/"`},
-			origin: []string{"daemon off;", onlyPeers, "listen 127.0.0.1:28080;"},
+			origin: []string{"pid srs.pid; daemon off;", onlyPeers, "listen 127.0.0.1:28080;"},
 			report: []string{"-c DIR/origin in place of -e", "unset SRS_ENV_ONLY", "SRS_RTMP_LISTEN='127.0.0.1:21936'", "unset SRS_VHOST_HTTP_HOOKS_ON_PLAY"},
 		},
 		{

@@ -3,6 +3,8 @@ package adopt
 import (
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 )
@@ -30,7 +32,12 @@ func planWithoutFile(o options) (*plan, error) {
 		return nil, errors.New("name the server's file, as in: srsx adopt conf/srs.conf; for an SRS without a file, set its variables, such as SRS_RTMP_LISTEN")
 	}
 
-	return planFor(o, &source{path: o.path, text: noFileText})
+	text := noFileText
+	if _, err := os.Stat(filepath.Join(o.dir, "objs")); err != nil { // with a file, SRS 8 would need that folder
+		text = "pid srs.pid;\n" + text
+	}
+
+	return planFor(o, &source{path: o.path, text: text})
 }
 
 // checkEnvOnly makes sure that SRS reads the changed file.
