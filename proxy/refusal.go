@@ -32,9 +32,12 @@ var (
 // ErrUnknownShow is an [lb.ErrUndecided], with the same text, from a peer that cannot reach a show or its keys.
 var ErrUnknownShow = fmt.Errorf("%w", lb.ErrUndecided)
 
+// ErrChallenge asks a client for its password. Players by HTTP send the one in their address only after that.
+var ErrChallenge = Refusal{Status: http.StatusUnauthorized, Reason: "a password is needed"}
+
 // ErrLoginNeeded is an origin's challenge to a client that has shown no password. Clients of RTSP always start that way,
 // so it says nothing about the origin's health.
-var ErrLoginNeeded = fmt.Errorf("%w: %w", ErrRefused, Refusal{Status: http.StatusUnauthorized, Reason: "a password is needed"})
+var ErrLoginNeeded = fmt.Errorf("%w: %w", ErrRefused, ErrChallenge)
 
 // ErrUpstreamStops replaces the [ErrShutdown] of a peer that is this one's origin. That peer has said nothing about
 // the client, so the session fails over as after a crash.
@@ -102,6 +105,9 @@ func (r Refusal) Write(w http.ResponseWriter) {
 	h.Set("Content-Length", strconv.Itoa(len(body)))
 	if r.Retryable {
 		h.Set("Retry-After", "1")
+	}
+	if r == ErrChallenge {
+		h.Set("WWW-Authenticate", `Basic realm="srsx"`)
 	}
 	w.WriteHeader(r.Status)
 	_, _ = w.Write(body)

@@ -27,6 +27,8 @@ type Request struct {
 	Primary bool
 	// Indirect means that the player will connect through another peer; see [lb.Want].
 	Indirect bool
+	// LacksApp means that the client's path has one part, so the app of Stream is only the default.
+	LacksApp bool
 	// WhyRelayed says why this peer does not terminate a WebRTC encoder, which therefore is not Movable.
 	WhyRelayed string
 	// Origin, if not empty, is the copy that the client is connected to already.
@@ -51,6 +53,8 @@ type Request struct {
 	TcURL string
 	// Bearer is the token of the header "Authorization: Bearer". Never log it.
 	Bearer string
+	// Authorization is the whole header of that name, by HTTP or RTSP. Never log it.
+	Authorization string
 	// KeyID names the stream key whose secret the protocol has verified and removed from the request. For
 	// [Admission] it is the key that has admitted the client.
 	KeyID string

@@ -109,10 +109,44 @@ func TestAdoptMovesTheGuardsOfMediaMTX(t *testing.T) {
 		{name: "a bad address", text: users("any [here] read"), failure: `"here"`},
 		{name: "an unknown key of a user", text: "paths:\nauthInternalUsers: [{user: any, notFrom: [10.0.0.1]}]", failure: "notFrom"},
 		{name: "older rules", text: "paths: {cam: {readIPs: [10.0.0.1]}}", failure: "older form"},
-		{name: "a hook", text: "paths:\nauthMethod: http", failure: "-keep-hooks"},
 		{name: "an older hook", text: "paths:\nexternalAuthenticationURL: http://a/", failure: "-keep-hooks"},
 		{name: "a kept hook", text: "paths:\nauthMethod: http", flags: "-keep-hooks", origin: []string{"authMethod: http", "!api:"}},
 		{name: "tokens", text: "authMethod: jwt", origin: []string{"authMethod: jwt"}},
 		{name: "an unknown method", text: "paths:\nauthMethod: ldap", failure: "does not know"},
+	})
+}
+
+func TestAdoptMovesTheHookOfMediaMTX(t *testing.T) {
+	t.Parallel()
+
+	const (
+		hook  = "paths:\nauthMethod: http\nauthHTTPAddress: http://a/auth\n"
+		peers = `"permissions":[{"action":"publish"},{"action":"read"}]}`
+	)
+
+	runAdoptCases(t, "mediamtx.yml", []adoptCase{
+		{
+			name: "both directions", text: hook + "authInternalUsers: [{user: any, permissions: [{action: playback}]}]",
+			peer:   []string{`on_publish: "http://a/auth" on_play: "http://a/auth" format: mediamtx`, "api_auth"},
+			origin: []string{"authMethod: internal", `"ips":["127.0.0.1"],` + peers, "!playback"}, report: []string{"expireAt", "!refuses those"},
+		},
+		{
+			name: "another host", text: hook, flags: "-origin-ip 10.0.0.6 -peers 10.0.0.5",
+			origin: []string{`{"user":"any","permissions":[]} - {"user":"any","ips":["127.0.0.1","10.0.0.5"],` + peers},
+		},
+		{
+			name: "excluded actions", text: hook + "api: yes\nplayback: yes\nauthHTTPExclude: [{action: read}, {action: api}]",
+			peer:   []string{"on_publish", "!on_play", "api: [28889, 9997]"},
+			origin: []string{`{"user":"any","permissions":[{"action":"read"},{"action":"api"}]}`}, report: []string{"clients of playback that"},
+		},
+		{name: "excluded by a variable", text: hook, env: map[string]string{"MTX_AUTHHTTPEXCLUDE_0_ACTION": "publish"}, peer: []string{"!on_publish", "on_play"}},
+		{name: "the API of 1.20 was open", text: hook + "api: yes", flags: "-server-version 1.20", origin: []string{`{"action":"api"}`}},
+		{name: "that of 1.23 was not", text: hook + "api: yes", origin: []string{`!{"action":"api"}`}, report: []string{"clients of api that"}},
+		{name: "kept", text: hook, flags: "-keep-hooks", peer: []string{"!hooks:"}, origin: []string{"authMethod: http"}},
+		{name: "no address", text: "paths:\nauthMethod: http", failure: "authHTTPAddress is not set"},
+		{name: "excluded paths", text: hook + "authHTTPExclude: [{action: read, path: cam}]", failure: "about all paths"},
+		{name: "a fingerprint", text: hook + "authHTTPFingerprint: ab", failure: "valid certificate"},
+		{name: "older logins", text: hook + "pathDefaults: {readUser: a}", failure: "such as readUser"},
+		{name: "users in variables", text: hook, env: map[string]string{"MTX_AUTHINTERNALUSERS_0_USER": "any"}, failure: "apply the variables"},
 	})
 }

@@ -49,6 +49,9 @@ type visitor struct {
 	Returns   bool   `json:"returns,omitempty"`
 	Repeats   bool   `json:"repeats,omitempty"`
 	Continues bool   `json:"continues,omitempty"`
+
+	Authorization string `json:"authorization,omitempty"`
+	LacksApp      bool   `json:"lacks_app,omitempty"`
 }
 
 var errTooLong = proxy.Refusal{Status: http.StatusRequestURITooLong, Reason: "the address is too long"}
@@ -69,11 +72,12 @@ func visitorOf(r *proxy.Request) visitor {
 	return visitor{
 		Addr: r.Client, Host: r.Host, Query: r.Query, Page: r.Page, TcURL: r.TcURL, Bearer: r.Bearer,
 		UserAgent: r.UserAgent.String(), Viewer: r.Viewer, FromPeer: r.FromPeer, Returns: r.Returns, Repeats: r.Repeats, Continues: r.Continues,
+		Authorization: r.Authorization, LacksApp: r.LacksApp,
 	}
 }
 
 func (v *visitor) isTooLong() bool {
-	return len(v.Host)+len(v.Query)+len(v.Page)+len(v.TcURL)+len(v.Bearer)+len(v.Viewer) > maxClientText
+	return len(v.Host)+len(v.Query)+len(v.Page)+len(v.TcURL)+len(v.Bearer)+len(v.Viewer)+len(v.Authorization) > maxClientText
 }
 
 // requestOf checks and joins the parts that an edge has sent.
@@ -88,7 +92,7 @@ func requestOf(s *subject, v *visitor) (proxy.Request, error) {
 		Stream:   s.Stream, Protocol: s.Protocol, Kind: proxy.Kind(printable(string(s.Kind), maxName)), Publish: s.Publish, File: s.File, IsSegment: s.IsSegment,
 		Client: v.Addr, Host: v.Host, Query: v.Query, Page: v.Page, TcURL: v.TcURL, Bearer: v.Bearer,
 		UserAgent: proxy.NewUserAgent(v.UserAgent), Viewer: printable(v.Viewer, maxText), FromPeer: v.FromPeer, Returns: v.Returns,
-		Repeats: v.Repeats, Continues: v.Continues && !s.Publish,
+		Repeats: v.Repeats, Continues: v.Continues && !s.Publish, Authorization: v.Authorization, LacksApp: v.LacksApp,
 	}
 	if s.Linked && s.Kind.IsPolled() {
 		r.Permit = permits.Link(s.Stream)

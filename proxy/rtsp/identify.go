@@ -70,6 +70,7 @@ func identifyClient(config *Config, url string, header http.Header) (id identity
 	if login != "" && !hasKey {
 		id.login = login
 		id.request.Login = login
+		id.request.Authorization = header.Get("Authorization")
 		id.request.Bearer = password // it may be the key of a rule
 	}
 

@@ -75,7 +75,8 @@ func (s *Server) serveOffer(w http.ResponseWriter, r *http.Request, c call) erro
 	request.TcURL = o.tcURL()
 	request.KeyID = o.keyID
 	request.Bearer = bearerOf(o.request)
-	request.Login = o.request.Header.Get("Authorization")
+	request.Authorization = o.request.Header.Get("Authorization")
+	request.Login = request.Authorization
 	session, err := s.config.Opener.Open(context.WithoutCancel(r.Context()), request)
 	if err != nil {
 		return err

@@ -144,7 +144,8 @@ func (a *adoption) install(host *netns.Host) peertest.Terminal {
 	return desk
 }
 
-// serveHook admits clients with the parameter pass, and at /by-address also the inside host.
+// serveHook admits clients with the parameter pass, and at /by-address also the inside host. At /by-login it admits
+// that host and anna, but only to the path cam.
 func (a *adoption) serveHook() {
 	listener, err := a.hosts["inside"].Listen(a.t.Context(), "tcp", ":8085")
 	if err != nil {
@@ -159,8 +160,15 @@ func (a *adoption) serveHook() {
 		a.calls = append(a.calls, call)
 		a.mu.Unlock()
 
-		isKnown := r.URL.Path == "/by-address" && call["ip"] == a.hosts["inside"].IP()
-		if !isKnown && !strings.Contains(fmt.Sprint(call["param"], call["query"]), "pass=yes") {
+		isInside := call["ip"] == a.hosts["inside"].IP()
+		isKnown := r.URL.Path == "/by-address" && isInside
+		isAdmitted := isKnown || strings.Contains(fmt.Sprint(call["param"], call["query"]), "pass=yes")
+		if r.URL.Path == "/by-login" {
+			isAnna := call["user"] == "anna" && call["password"] == "yes"
+			isAdmitted = call["path"] == "cam" && (isInside || isAnna)
+		}
+
+		if !isAdmitted {
 			w.WriteHeader(http.StatusForbidden)
 		}
 

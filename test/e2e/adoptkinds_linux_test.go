@@ -168,6 +168,20 @@ paths:
 		},
 	},
 	{
+		name: "a hook that moves", product: realorigin.MediaMTX,
+		files:   map[string]string{"main": "authMethod: http\nauthHTTPAddress: http://INSIDE:8085/by-login\npaths:\n  all_others:"},
+		encoder: "rtmp://SERVER/cam",
+		clients: []string{
+			"inside play rtmp://SERVER/cam", "inside play http://SERVER:8888/cam/index.m3u8",
+			"outside play rtmp://SERVER/cam?user=anna&pass=yes", "outside !play rtmp://SERVER/cam",
+			"outside play rtsp://anna:yes@SERVER:8554/cam -rtsp_transport tcp", "outside !play rtsp://anna:no@SERVER:8554/cam -rtsp_transport tcp",
+			"outside play srt://SERVER:8890?streamid=read:cam:anna:yes", "outside !play srt://SERVER:8890?streamid=read:cam:anna:no",
+			"outside play http://anna:yes@SERVER:8888/cam/index.m3u8", "outside !get http://SERVER:8888/cam/index.m3u8",
+			"outside whep http://SERVER:8889/cam/whep --anyauth -u anna:yes", "outside !whep http://SERVER:8889/cam/whep",
+			"outside !publish rtmp://SERVER/other?user=anna&pass=yes",
+		},
+	},
+	{
 		name: "a hook that stays", product: realorigin.MediaMTX, flags: "-keep-hooks",
 		files:   map[string]string{"main": "authMethod: http\nauthHTTPAddress: http://INSIDE:8085/\npaths:\n  all_others:"},
 		encoder: "rtmp://SERVER/live/cam?pass=yes",

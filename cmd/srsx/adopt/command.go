@@ -48,7 +48,7 @@ func Command(p command.Process) *cli.Command {
 			&cli.StringFlag{Name: "origin-ip", Value: "127.0.0.1", Usage: "address to which the server moves; another one needs -peers"},
 			&cli.StringFlag{Name: "peers", Usage: "addresses or networks from which the peers reach -origin-ip, with commas"},
 			&cli.StringFlag{Name: "server-version", Usage: "version of the server, such as 5 or 1.17.1 (default: all that know the keys of FILE)"},
-			&cli.BoolFlag{Name: "keep-hooks", Usage: "leave a hook that cannot move at the server; only if it ignores the client's address"},
+			&cli.BoolFlag{Name: "keep-hooks", Usage: "leave the hook of MediaMTX, or one of SRS that cannot move, at the server; only if it ignores the client's address"},
 			&cli.BoolFlag{Name: "keep-rtsp", Usage: "leave RTSP at the server, without the peer's keys and failover"},
 			&cli.BoolFlag{Name: "keep-moq", Usage: "leave Media over QUIC on at MediaMTX, without the peer's keys and failover"},
 			&cli.StringFlag{Name: "harmless", Usage: "unknown keys and variables that judge no address and open no port, with commas"},

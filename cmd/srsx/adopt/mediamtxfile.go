@@ -21,7 +21,7 @@ type mtxFile struct {
 
 	document    map[string]any // as it is written
 	all         []given
-	users       []mtxUser // in force; nil with a hook or tokens
+	users       []mtxUser // in force; with a hook, those that it is not asked about; nil with tokens
 	originUsers []mtxUser // for the copy; nil if it can have none
 	twins       []string  // paths that the copy closes
 }

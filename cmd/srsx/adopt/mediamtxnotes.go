@@ -37,8 +37,8 @@ func (f *mtxFile) noteTheRest() {
 			"Open the peer's port for WebRTC by TCP too, or name those servers in your own page.")
 	}
 
-	if f.text("hlsCDNSecret") != "" && len(f.play) > 0 {
-		f.note("A CDN with hlsCDNSecret must now pass the peer's rules too.", "Add its addresses to the rules for play.")
+	if f.text("hlsCDNSecret") != "" && len(f.play)+len(f.hooks) > 0 {
+		f.note("A CDN with hlsCDNSecret must now pass the peer's rules and hooks too.", "Add its addresses to the rules for play, or let the hook admit that token.")
 	}
 }
 

@@ -39,29 +39,35 @@ func (f *mtxFile) readUsers() (users []mtxUser, err error) {
 
 // withVariables returns users as the variables change them. They replace single fields, also of the default users.
 func (f *mtxFile) withVariables(users []mtxUser) []mtxUser {
-	set := func(name string, field *string) {
-		if value, isSet := f.env(name); isSet {
-			*field = value
-		}
-	}
-
 	for _, list := range []string{"RTSP_AUTHINTERNALUSERS", "MTX_AUTHINTERNALUSERS"} {
 		users = changeItems(f, list, users, func(item string, user *mtxUser) {
-			set(item+"_USER", &user.User)
-			set(item+"_PASS", &user.Pass)
+			f.override(item+"_USER", &user.User)
+			f.override(item+"_PASS", &user.Pass)
 			if f.hasVariable(item + "_IPS") { // _IPS_0 empties the list
 				ips, _ := f.env(item + "_IPS")
 				user.IPs = strings.Fields(strings.ReplaceAll(ips, ",", " "))
 			}
 
-			user.Permissions = changeItems(f, item+"_PERMISSIONS", user.Permissions, func(item string, permission *mtxPermission) {
-				set(item+"_ACTION", &permission.Action)
-				set(item+"_PATH", &permission.Path)
-			})
+			user.Permissions = f.changePermissions(item+"_PERMISSIONS", user.Permissions)
 		})
 	}
 
 	return users
+}
+
+// changePermissions returns a list as the variables with a prefix change it.
+func (f *mtxFile) changePermissions(prefix string, old []mtxPermission) []mtxPermission {
+	return changeItems(f, prefix, old, func(item string, permission *mtxPermission) {
+		f.override(item+"_ACTION", &permission.Action)
+		f.override(item+"_PATH", &permission.Path)
+	})
+}
+
+// override gives a field the value of a variable, if that is set.
+func (f *mtxFile) override(variable string, field *string) {
+	if value, isSet := f.env(variable); isSet {
+		*field = value
+	}
 }
 
 // changeItems returns a changed copy of a list, which grows as long as variables name the next index.

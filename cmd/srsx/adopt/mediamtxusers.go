@@ -51,11 +51,14 @@ func (u mtxUser) isLocal() bool {
 	return len(u.networks) > 0 && !slices.ContainsFunc(u.networks, func(n netip.Prefix) bool { return !n.Addr().IsLoopback() })
 }
 
-// moveGuards moves the users' addresses to the peer.
+// moveGuards moves the hook, or the users' addresses, to the peer.
 func (f *mtxFile) moveGuards() (err error) {
 	method := cmp.Or(f.text("authMethod"), "internal")
-	if key := f.keyInForce("externalAuthenticationURL", "authMethod"); method == "http" || key != "authMethod" {
-		return f.keepHook(f.place(key), "a peer cannot call MediaMTX's kind of hook")
+	if f.text("externalAuthenticationURL") != "" {
+		return f.keepHook(f.place("externalAuthenticationURL"), "adopt moves a hook only as authMethod: http and authHTTPAddress, which 1.6 has brought")
+	}
+	if method == "http" {
+		return f.moveHook()
 	}
 	if method == "jwt" { // the origin goes on checking tokens, and they name no address
 		return nil
@@ -75,12 +78,15 @@ func (f *mtxFile) moveGuards() (err error) {
 	return nil
 }
 
+func (f *mtxFile) hasOlderLogins() bool {
+	return f.hasKey("path.publishUser", "path.publishPass", "path.publishIPs", "path.readUser", "path.readPass", "path.readIPs")
+}
+
 func (f *mtxFile) moveUsers() (err error) {
 	// MediaMTX takes the older logins only beside its default users, and gives each the network 0.0.0.0/0.
-	hasOlderLogins := f.hasKey("path.publishUser", "path.publishPass", "path.publishIPs", "path.readUser", "path.readPass", "path.readIPs")
 	publishers, _ := grantsFor(f.users, "publish")
 	readers, _ := grantsFor(f.users, "read")
-	if hasOlderLogins && publishers == nil && readers == nil {
+	if f.hasOlderLogins() && publishers == nil && readers == nil {
 		f.publish = []rule{{from: inet.Networks{netip.PrefixFrom(netip.IPv4Unspecified(), 0)}}, {deny: true}}
 		f.play = f.publish
 		f.note("From 1.6 on, MediaMTX refuses IPv6 clients if a path has a key such as readUser. So does the peer.", "To admit them, remove the peer's rules.")

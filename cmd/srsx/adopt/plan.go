@@ -253,6 +253,9 @@ func (p *plan) resolve(path string) string {
 	return filepath.Join(p.dir, path)
 }
 
+// hookTimeout is less than the 5 s that a client of the peer waits. SRS gives a hook 30 s, and MediaMTX 10 s.
+const hookTimeout = "4s"
+
 // keepHook lets a hook that admits clients stay at the origin, but only if the operator has asked for that.
 func (p *plan) keepHook(place, why string) error {
 	if !p.keepHooks {

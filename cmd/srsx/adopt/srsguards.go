@@ -233,7 +233,7 @@ func (s *srsPlanner) moveHooks() (hasMovedGuard bool, err error) {
 	}
 
 	s.chooseHookFormat()
-	s.hooks.add("timeout", "4s") // SRS waits 30 s, and a client of the peer 5 s
+	s.hooks.add("timeout", hookTimeout)
 	s.note("The peer waits only 4 s for a hook, and sends IDs of its own, also as stream_id.",
 		"Let your application answer within that time, and find streams in the API by their names.")
 	if s.makesStreams() {

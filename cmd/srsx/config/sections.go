@@ -131,6 +131,9 @@ func (h Hooks) check() error {
 	if !slices.Contains(hook.Formats(), h.format()) {
 		return fmt.Errorf("format: %q is none of %v", h.Format, hook.Formats())
 	}
+	if h.format() == hook.MediaMTX && len(h.OnUnpublish)+len(h.OnStop) > 0 {
+		return fmt.Errorf("format: %s has no on_unpublish and no on_stop", hook.MediaMTX)
+	}
 	if !slices.Contains([]string{"", "valid", "any"}, strings.ToLower(h.Certificate)) {
 		return fmt.Errorf("certificate: %q is neither valid nor any", h.Certificate)
 	}

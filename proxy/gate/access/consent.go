@@ -32,7 +32,7 @@ const minConsentTime = time.Minute
 
 // ConsentOf returns the consent for the parameters of a viewer.
 func (g *Guard) ConsentOf(r *proxy.Request) Consent {
-	token := ownQuery(r.Query) + r.Bearer
+	token := ownQuery(r.Query) + r.Bearer + r.Authorization
 	if r.Publish || r.Permit != nil || token == "" {
 		return Consent{}
 	}

@@ -27,7 +27,7 @@ func (g *Guard) HasConsent(r proxy.Request, to show.ID) bool {
 }
 
 func hookVisitOf(r proxy.Request, to show.ID) visit {
-	return visitOf(r, "hook"+string(to)+" "+ownQuery(r.Query))
+	return visitOf(r, "hook"+string(to)+" "+ownQuery(r.Query)+r.Authorization)
 }
 
 func ownQuery(query string) string {

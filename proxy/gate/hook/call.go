@@ -43,6 +43,8 @@ type call struct {
 	Edge      string `json:"edge,omitempty"`    // the name of its edge's token; SRS has no such field
 
 	*ending // only in on_stop and on_unpublish
+
+	mediaMTX *mediaMTXCall // if not nil, it is sent instead
 }
 
 // ending describes a client and what it has used. SRS has none of these fields.
@@ -121,6 +123,8 @@ func (h *Hooks) callOf(action string, id uint64, r proxy.Request) call {
 		c.writeAsSRS8(&r)
 	case SRSProxy:
 		c.writeAsSRSProxy(&r)
+	case MediaMTX:
+		c.mediaMTX = h.mediaMTXCallOf(id, &r)
 	default:
 	}
 
@@ -136,7 +140,7 @@ func (h *caller) send(ctx context.Context, config *Config, to string, c call) er
 	if config.AnyCertificate {
 		client = h.unverified
 	}
-	if config.Format == SRSProxy {
+	if config.Format == SRSProxy || c.mediaMTX != nil {
 		client = &http.Client{Transport: client.Transport} // it follows redirects
 	}
 
@@ -159,7 +163,12 @@ func (h *caller) send(ctx context.Context, config *Config, to string, c call) er
 }
 
 func (c *Config) post(ctx context.Context, client *http.Client, to string, fields call) error {
-	body, _ := json.Marshal(fields) // cannot fail
+	var content any = fields
+	if fields.mediaMTX != nil {
+		content = fields.mediaMTX
+	}
+
+	body, _ := json.Marshal(content) // cannot fail
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, to, bytes.NewReader(body))
 	if err != nil {
 		return errors.New("hook has no valid URL") // err would reveal the query
@@ -177,6 +186,10 @@ func (c *Config) post(ctx context.Context, client *http.Client, to string, field
 	answer, err := io.ReadAll(io.LimitReader(response.Body, maxResponse))
 	if err != nil {
 		return fmt.Errorf("call %s: %w", name, err)
+	}
+
+	if fields.mediaMTX != nil {
+		return fields.mediaMTX.parseResponse(name, response.StatusCode, answer)
 	}
 
 	err = parseResponse(name, response.StatusCode, answer)

@@ -12,10 +12,11 @@ const (
 	SRS      Format = "srs"       // later versions of SRS 7
 	SRS8     Format = "srs-8"     // param always starts with a question mark
 	SRSProxy Format = "srs-proxy" // SRS's own proxy, which also follows redirects
+	MediaMTX Format = "mediamtx"  // its authMethod http, which has other fields, follows redirects, and hears of no end
 )
 
 // Formats returns all of them.
-func Formats() []Format { return []Format{Own, OldSRS, SRS, SRS8, SRSProxy} }
+func Formats() []Format { return []Format{Own, OldSRS, SRS, SRS8, SRSProxy, MediaMTX} }
 
 // isOfSRS reports whether the format is that of some version of the server SRS.
 func (f Format) isOfSRS() bool { return slices.Contains([]Format{OldSRS, SRS, SRS8}, f) }

@@ -1,4 +1,4 @@
-// Package hook implements [proxy.Admission] with SRS's HTTP callbacks. on_publish and on_play ask
+// Package hook implements [proxy.Admission] with the HTTP callbacks of SRS or MediaMTX. on_publish and on_play ask
 // the operator's web server for permission. on_unpublish and on_stop notify it afterwards.
 package hook
 
@@ -30,7 +30,7 @@ type Config struct {
 	OnPublish, OnPlay, OnUnpublish, OnStop []string
 
 	Timeout time.Duration // for each call; default 2 s
-	// Cache is how long an on_play decision holds for one address, stream and query; default 0.
+	// Cache is how long an on_play decision holds for one address, stream, query and login; default 0.
 	Cache time.Duration
 	// FailOpen admits a client when a hook gives no decision.
 	FailOpen bool
@@ -59,12 +59,13 @@ type Hooks struct {
 
 // playKey is everything that a cached on_play decision depends on.
 type playKey struct {
-	stream  lb.Stream
-	client  netip.Addr
-	query   [sha256.Size]byte // a digest, because the client chooses its length
-	keyID   string
-	show    string
-	repeats bool
+	stream   lb.Stream
+	client   netip.Addr
+	shown    [sha256.Size]byte // the query and the login; a digest, because the client chooses their length
+	lacksApp bool
+	keyID    string
+	show     string
+	repeats  bool
 }
 
 type decision struct {
@@ -157,7 +158,8 @@ func (c *Config) decides(publish bool) bool { //nolint:revive // the direction, 
 
 // mayPlay calls on_play, unless the decision is cached.
 func (h *Hooks) mayPlay(ctx context.Context, config *Config, id uint64, r proxy.Request) error {
-	key := playKey{r.Stream, r.Client.Addr(), sha256.Sum256([]byte(r.Query)), r.KeyID, r.Show, r.Repeats}
+	shown := sha256.Sum256([]byte(r.Query + "\n" + r.Authorization))
+	key := playKey{r.Stream, r.Client.Addr(), shown, r.LacksApp, r.KeyID, r.Show, r.Repeats}
 	if cached, _ := h.decisions.Get(key); config.Cache > 0 && time.Now().Before(cached.until) {
 		return cached.err
 	}

@@ -82,13 +82,12 @@ func (p Parts) readWithout(v VHosts, own []string) (Target, error) {
 	if len(app)+len(name) > 3*maxStreamName { // escaped spaces vanish when decoded
 		return Target{}, tooLong(maxStreamName)
 	}
-	t := Target{Host: urltext.BareHost(p.Host), Query: p.Query}
-	isOnePart := app == ""
+	t := Target{Host: urltext.BareHost(p.Host), Query: p.Query, LacksApp: app == ""}
 	app = cmp.Or(app, defaultApp)
 	vhost := cmp.Or(queryVHost(p.Query), t.Host)
 	t.Stream = lb.Stream{VHost: v.Of(vhost), App: app, Name: TrimMediaExt(name)}
 	t.Upstream = lb.Stream{VHost: v.upstreamOf(vhost), App: app, Name: name}
-	if isOnePart && v.fleet().Possible.OnePartPaths {
+	if t.LacksApp && v.fleet().Possible.OnePartPaths {
 		t.Upstream.App = ""
 	}
 	t.Written = lb.Stream{VHost: t.Stream.VHost, App: app, Name: name}

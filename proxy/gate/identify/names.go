@@ -39,13 +39,15 @@ type Target struct {
 	// MayDecode means that an HTTP path has escapes, and the placements do not show whether they
 	// are part of the name.
 	MayDecode bool
+	// LacksApp is that of [proxy.Request].
+	LacksApp bool
 
 	vhostInPath bool // the first folder of an HTTP path names it
 }
 
 // Request returns a request for the target. The caller adds the protocol and the client.
 func (t Target) Request() proxy.Request {
-	return proxy.Request{Spelling: t.Spelling, Stream: t.Stream, Host: t.Host, Query: t.Query}
+	return proxy.Request{Spelling: t.Spelling, Stream: t.Stream, Host: t.Host, Query: t.Query, LacksApp: t.LacksApp}
 }
 
 // splitStream splits a path at its last slash. Like SRS, it drops empty parts, _definst_

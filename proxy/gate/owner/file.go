@@ -62,6 +62,7 @@ func RequestOf(vhosts identify.VHosts, r *http.Request, client netip.AddrPort) p
 	play.Kind = proxy.KindHLS // as a recording has it, for hooks and metrics
 	play.Client = client
 	play.Page = r.Referer()
+	play.Authorization = r.Header.Get("Authorization")
 	play.UserAgent = proxy.NewUserAgent(r.UserAgent())
 
 	return play

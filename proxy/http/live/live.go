@@ -54,6 +54,7 @@ func (s *Server) Serve(w *http1.Writer, r *http1.Request, originQuery string) {
 	request.Client = r.Client
 	request.Host = r.Host
 	request.Page = r.Referer()
+	request.Authorization = r.Header.Get("Authorization")
 	request.UserAgent = proxy.NewUserAgent(r.UserAgent())
 	request.FromPeer = r.Header.Get(hop.Header) != ""
 	_, request.Pass = hop.CutPass(r.Header.Get(hop.Header))

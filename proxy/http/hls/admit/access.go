@@ -152,6 +152,9 @@ func (r *Viewer) grantFor(stream lb.Stream, kind GrantKind) Grant {
 	if kind == ByRedirect { // a link may be all that the viewer has shown
 		query = link.JoinQuery(query, r.Params.Get(link.HintParam))
 	}
+	if kind == ByName { // a hook may have judged the login
+		query += " " + r.Field("Authorization")
+	}
 
 	return Grant{Stream: stream, Host: r.Host, File: file, Query: query, Kind: kind, WhileOpen: !r.Hinted && !r.IsGuarded()}
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"path"
 	"slices"
+	"strings"
 
 	"srsx/lb"
 	"srsx/proxy"
@@ -17,7 +18,15 @@ func (r *File) PlayRequest(stream lb.Stream) proxy.Request {
 	return proxy.Request{
 		Stream: stream, Protocol: lb.HTTP, Kind: proxy.KindHLS, Client: r.Client,
 		Host: r.Host, Query: r.URL.RawQuery, Page: r.Field("Referer"), Returns: r.Returns,
+		Authorization: r.Field("Authorization"), LacksApp: r.isInTopFolder(stream.Name),
 	}
+}
+
+// isInTopFolder reports whether the file's path is /name/FILE.
+func (r *File) isInTopFolder(name string) bool {
+	folder, _ := path.Split(r.URL.Path)
+
+	return strings.Trim(folder, "/") == name
 }
 
 // PlayByName returns the request to play the stream that the file belongs to by its name, with all
