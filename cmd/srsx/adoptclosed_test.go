@@ -135,7 +135,7 @@ func TestAdoptOpensNothingAtMediaMTX(t *testing.T) {
 		{name: "one protocol trusts", text: "paths:\nhlsTrustedProxies: [10.0.0.1]", peer: []string{"trusted: 10.0.0.1 trusted-at: http"}, report: []string{"header Forwarded"}},
 		{
 			name: "an old variable beside users", text: "paths:", env: map[string]string{"MTX_PROTOCOLS": "tcp", first + "IPS": "10.0.0.1"},
-			report: []string{"1.6 to 1.23", "would undo the changes"}, origin: []string{"!webrtcICEUDPMuxAddress"},
+			report: []string{"1.6 to 1.23", "change these before the switch"}, origin: []string{"!webrtcICEUDPMuxAddress"},
 		},
 		{name: "two lists", text: "paths:\nhlsTrustedProxies: [10.0.0.1]\nwebrtcTrustedProxies: [10.0.0.2]", failure: "one list"},
 		{

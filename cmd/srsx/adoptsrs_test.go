@@ -130,7 +130,6 @@ func TestAdoptMovesTheGuardsOfSRS(t *testing.T) {
 				`play: - {match: "__defaultVhost__/*", allow: all} - {match: "a.example/*", from: 10.0.0.9, allow: none} - {match: "a.example/*", allow: all}`,
 			},
 			origin: []string{"__defaultVhost__ { " + onlyPeers + " }", "a.example { " + onlyPeers, "b.example { " + onlyPeers, "include conf/log.conf;"},
-			report: []string{"--- DIR/conf/ban.conf"},
 		},
 		{
 			name: "hooks", text: withVHost(hooks),

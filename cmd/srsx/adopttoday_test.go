@@ -1,6 +1,13 @@
 package main
 
-import "testing"
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"srsx/test/kit/agenttest"
+)
 
 func TestAdoptKnowsSRS8(t *testing.T) {
 	t.Parallel()
@@ -60,4 +67,29 @@ func TestAdoptKeepsTheLiveViewOfMediaMTX(t *testing.T) {
 		{name: "with HLS", text: "paths:\nui: yes", origin: []string{"uiLiveProtocol: hls"}, report: []string{"UI at :8050 can no longer"}},
 		{name: "without HLS", text: "paths:\nui: yes\nhls: no", origin: []string{"!uiLiveProtocol"}, report: []string{"Turn on hls"}},
 	})
+}
+
+func TestAdoptPrintsFirstWhatIsParticular(t *testing.T) {
+	t.Parallel()
+
+	report := adoptCase{text: "paths: {cam: {record: yes}}\nmoq: yes"}.run(t, "mediamtx.yml").report
+
+	particular, usual, _ := strings.Cut(report, "from most files of MediaMTX")
+	requireTexts(t, "the start", particular, []string{"You use record.", "!RTSP", "!12025", "!QUIC", "!firewall"})
+	requireTexts(t, "the rest", usual, []string{"multicast", "12025", "QUIC", "!+rtmpAddress"})
+}
+
+func TestAdoptPrintsTheChangesOfAnIncludedFile(t *testing.T) {
+	t.Parallel()
+
+	ports := agenttest.WriteFile(t, "listen 1935;\n")
+	log := agenttest.WriteFile(t, "daemon off;\n")
+
+	file := filepath.Join(t.TempDir(), "srs.conf")
+	if err := os.WriteFile(file, []byte("include "+ports+" "+log+";\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	_, _, report := runLine(t.Context(), nil, "adopt", file)
+	requireTexts(t, "the report", report, []string{"--- " + ports, "+listen 127.0.0.1:21935;", "!" + log})
 }

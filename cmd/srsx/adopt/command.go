@@ -26,7 +26,7 @@ import (
 
 const description = "It reads srs.conf or mediamtx.yml, and changes nothing. " +
 	"It prints a configuration with which a peer takes over the server's addresses, rules and hooks. " +
-	"On standard error, it prints what it cannot carry over, with the dangers first, the lines to change in the server's file, and the next steps.\n" +
+	"On standard error, it prints what it cannot carry over, and first what is particular to this file. The next steps follow. Without -copy, it also prints the lines to change in the server's file.\n" +
 	"It fails if it cannot translate a guard, and at an unknown key or variable that may be one. " +
 	"Run it with the server's `SRS_` or `MTX_` variables, if the server has any. For an SRS that runs by variables alone, name no file."
 

@@ -196,7 +196,7 @@ func (f *mtxFile) turnOffMoQ() {
 
 	if f.surelyHas("moq") {
 		f.change("moq", "false")
-		f.note("The copy turns off Media over QUIC, by which clients would get past the peer.", "If your clients need it, add -keep-moq.")
+		f.usual(mayBreak, "The copy turns off Media over QUIC, by which clients would get past the peer.", "If your clients need it, add -keep-moq.")
 
 		return
 	}

@@ -65,20 +65,21 @@ func (f *mtxFile) moveRTSPTransports() {
 	f.change(key, "[tcp]")
 
 	if offers("udp") {
-		f.note("RTSP by UDP now uses two ports for each track, from the range rtsp-udp.",
+		f.usual(mayBreak, "RTSP by UDP now uses two ports for each track, from the range rtsp-udp.",
 			"With a firewall or in a container, set rtsp-udp in the peer's file, and open that range. With off, clients use TCP.")
 	} else {
 		f.settings.add("rtsp-udp", "off")
 	}
 
+	refused := "within HTTP or WebSocket"
 	if offers("multicast") {
-		f.note("The peer refuses RTSP by multicast.", "If your clients need that, add -keep-rtsp.")
+		refused = "by multicast, and " + refused
 	}
+
+	f.usual(mayBreak, "The peer refuses RTSP "+refused+".", "If your clients need that, add -keep-rtsp.")
 }
 
 func (f *mtxFile) noteRTSPClients() {
-	f.note("The peer refuses RTSP within HTTP or WebSocket.", "If your clients need that, add -keep-rtsp.")
-
 	if slices.Contains(f.list(f.keyInForce("authMethods", "rtspAuthMethods")), "digest") {
 		f.danger("The peer asks RTSP clients for Basic, which does not hide their password. Clients that know only Digest fail.", "Use RTSPS, or add -keep-rtsp.")
 	}

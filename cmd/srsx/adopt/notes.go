@@ -13,6 +13,8 @@ type note struct {
 	Level level  `json:"level"`
 	What  string `json:"what"`
 	Do    string `json:"do"`
+
+	IsUsual bool `json:"usual,omitempty"` // nearly every file of the product has it
 }
 
 type level string
@@ -23,9 +25,14 @@ const (
 	oneOrigin level = "one-origin" // it matters only with a second origin
 )
 
-func (p *plan) danger(what, do string) { p.addNote(note{mayOpen, what, do}) }
-func (p *plan) note(what, do string)   { p.addNote(note{mayBreak, what, do}) }
-func (p *plan) tie(what, do string)    { p.addNote(note{oneOrigin, what, do}) }
+func (p *plan) danger(what, do string) { p.addNote(note{Level: mayOpen, What: what, Do: do}) }
+func (p *plan) note(what, do string)   { p.addNote(note{Level: mayBreak, What: what, Do: do}) }
+func (p *plan) tie(what, do string)    { p.addNote(note{Level: oneOrigin, What: what, Do: do}) }
+
+// usual adds a note that follows from the product's defaults. The report has it after the others.
+func (p *plan) usual(of level, what, do string) {
+	p.addNote(note{Level: of, What: what, Do: do, IsUsual: true})
+}
 
 func (p *plan) addNote(n note) {
 	if !slices.Contains(p.notes, n) {
@@ -50,9 +57,6 @@ func (p *plan) noteTheHost() {
 	if kept := slices.DeleteFunc(p.inherited, isChanged); len(kept) > 0 {
 		p.danger("The copy lacks these variables: "+strings.Join(kept, ", ")+".", "Set them at every origin, or it runs with the defaults.")
 	}
-	if len(p.variables) > 0 {
-		p.note("Some variables of the server would undo the changes of its file, or are missing.", "Change them before the switch. They are listed below.")
-	}
 
 	for _, flag := range lb.OverTCP.Names() {
 		if p.hasPlainPort[flag] && len(p.tlsPorts[flag]) > 0 {
@@ -63,7 +67,7 @@ func (p *plan) noteTheHost() {
 
 	ports := strings.Join(p.originPorts, ", ")
 	if p.originIP.IsLoopback() {
-		p.danger("Each program on this host can use the peer's commands at port 12025, and reach the origin past the peer at "+ports+".",
+		p.usual(mayOpen, "Each program on this host can use the peer's commands at port 12025, and reach the origin past the peer at "+ports+".",
 			"If you do not trust them all, set token and register-token in the peer's file, and give the origin a host of its own.")
 	} else {
 		p.danger("The origin listens at "+p.originIP.String()+", ports "+ports+". The peer's keys, rules and hooks do not apply there.",
@@ -78,5 +82,5 @@ func (p *plan) noteTheHost() {
 			"Let the user srsx read them. The service cannot read /home or /root.")
 	}
 
-	p.tie("adopt cannot see your firewall, or the programs that read the server's folders, its log or its API.", "Set those up for each origin.")
+	p.usual(oneOrigin, "adopt cannot see your firewall, or the programs that read the server's folders, its log or its API.", "Set those up for each origin.")
 }

@@ -3,7 +3,6 @@ package adopt
 import (
 	"cmp"
 	"fmt"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -32,35 +31,31 @@ func (r *report) commands(lines ...string) {
 	r.WriteString("\n\n")
 }
 
-// notes lists those of one level, if there are any.
-func (r *report) notes(title string, of level, all []note) {
-	notes := slices.DeleteFunc(slices.Clone(all), func(n note) bool { return n.Level != of })
-	if len(notes) > 0 {
-		r.heading(title)
+// notes lists those that fit, if there are any.
+func (r *report) notes(title string, all []note, fits func(note) bool) {
+	notes := slices.DeleteFunc(slices.Clone(all), func(n note) bool { return !fits(n) })
+	if len(notes) == 0 {
+		return
 	}
 
+	r.heading(title)
 	for _, n := range notes {
+		if n.IsUsual {
+			r.paragraph("- ", "%s %s", n.What, n.Do)
+			continue
+		}
+
 		r.paragraph("- ", "%s", n.What)
 		r.paragraph("  next: ", "%s", n.Do)
-		r.WriteString("\n")
-	}
-}
-
-// report says what the operator has to do. The paths are those of the files that were written, or empty.
-func (p *plan) report(peerPath, copyPath string) string {
-	var r report
-	peerFile := command.ShellQuote(cmp.Or(peerPath, "srsx.yaml"))
-
-	if p.serverVersion == "" {
-		r.paragraph("", "Assumed: %s. -server-version names yours.", p.assumed)
-	} else {
-		r.paragraph("", "Assumed: %s, as -server-version says.", p.assumed)
 	}
 	r.WriteString("\n")
+}
 
-	r.notes("Not carried over: dangers", mayOpen, p.notes)
-	r.notes("Not carried over: what may stop working", mayBreak, p.notes)
-	r.notes("Not carried over to a second origin", oneOrigin, p.notes)
+// report says what the operator has to do. It starts with what is particular to the file. The paths are those of the
+// files that were written, or empty.
+func (p *plan) report(peerPath, copyPath string) string {
+	var r report
+	p.reportNotes(&r)
 
 	r.heading("Change the server's file")
 	p.reportChanges(&r, copyPath)
@@ -77,35 +72,54 @@ func (p *plan) report(peerPath, copyPath string) string {
 	if peerPath == "" {
 		r.paragraph("", "Save the peer's configuration as srsx.yaml; -o srsx.yaml does that.")
 	}
-	r.paragraph("", "Restart %s with the changes, in its usual folder. Then start the peer. Clients must reconnect once.", p.product)
-	r.commands("srsx agent -config " + peerFile + "    # for the service, copy the file to /etc/srsx/srsx.yaml")
-	r.paragraph("", "The origin must be up, and your streams must be listed. Also try a client that must be refused.")
-	r.commands("srsx origin list", "srsx placement list", "srsx doctor")
-
-	r.heading("Add a second origin")
-	p.reportSecondOrigin(&r, peerFile)
-
-	r.heading("Go back")
-	r.paragraph("", "Stop the peer. Then restart %s with its unchanged file.", p.product)
+	r.paragraph("", "Restart %s with the changes, in its usual folder, and start the peer. Clients must reconnect once. "+
+		"Then try one that must be refused.", p.product)
+	r.commands("srsx agent -config "+command.ShellQuote(cmp.Or(peerPath, "srsx.yaml"))+"    # for the service, copy the file to /etc/srsx/srsx.yaml", "srsx doctor")
+	r.paragraph("", `For more, see "Add a second origin" and "Go back" in guides/adopt.md of the manual.`)
 
 	return r.String()
 }
 
-func (p *plan) reportChanges(r *report, copyPath string) {
-	lines := p.file.diff()
+func (p *plan) reportNotes(r *report) {
+	if p.serverVersion == "" {
+		r.paragraph("", "Assumed: %s. -server-version names yours.", p.assumed)
+	} else {
+		r.paragraph("", "Assumed: %s, as -server-version says.", p.assumed)
+	}
+	r.WriteString("\n")
 
+	particular := func(of level) func(note) bool {
+		return func(n note) bool { return n.Level == of && !n.IsUsual }
+	}
+	r.notes("Not carried over: dangers", p.notes, particular(mayOpen))
+	r.notes("Not carried over: what may stop working", p.notes, particular(mayBreak))
+	r.notes("Not carried over to a second origin", p.notes, particular(oneOrigin))
+	r.notes("Not carried over from most files of "+p.product, p.notes, func(n note) bool { return n.IsUsual })
+}
+
+func (p *plan) reportChanges(r *report, copyPath string) {
 	switch {
 	case !p.hasFile:
-		lines = p.file.whole()
 		r.paragraph("", "SRS needs a file with these lines; -copy writes it. Start it with -c %s in place of -e.", cmp.Or(copyPath, "FILE"))
+		r.lines(p.file.whole())
 	case copyPath == "":
 		r.paragraph("", "These lines move %s out of the way. Keep a backup, or let -copy FILE write a changed copy.", p.product)
+		r.lines(p.file.diff())
 	default:
-		r.paragraph("", "These lines move %s out of the way. The copy %s has them already.", p.product, copyPath)
+		r.paragraph("", "The copy %s moves %s out of the way. Without -copy, adopt prints the changed lines.", copyPath, p.product)
+		r.WriteString("\n")
 	}
 
+	if len(p.variables) > 0 {
+		r.paragraph("", "Variables win over that file, so change these before the switch:")
+		r.commands(p.variables...)
+	}
+}
+
+// lines ends a paragraph with the text of a file. It keeps the tabs.
+func (r *report) lines(text string) {
 	r.WriteString("\n")
-	for line := range strings.Lines(lines) {
+	for line := range strings.Lines(text) {
 		parts := strings.Split(strings.TrimSuffix(line, "\n"), "\t")
 		for i, part := range parts {
 			parts[i] = command.Printable(part)
@@ -113,39 +127,5 @@ func (p *plan) reportChanges(r *report, copyPath string) {
 
 		r.WriteString(strings.Join(parts, "\t") + "\n")
 	}
-	r.WriteString("\n")
-
-	if len(p.variables) > 0 {
-		r.paragraph("", "Variables win over that file, so change them too:")
-		r.commands(p.variables...)
-	}
-}
-
-func (p *plan) reportSecondOrigin(r *report, peerFile string) {
-	second := "origin-2" + filepath.Ext(p.path)
-	again := "srsx adopt " + command.ShellQuote(p.path)
-	if !p.hasFile {
-		second = "origin-2.conf"
-		again = "srsx adopt"
-	}
-	if p.serverVersion != "" {
-		again += " -server-version " + p.serverVersion
-	}
-	if p.keepHooks {
-		again += " -keep-hooks"
-	}
-	if p.keepRTSP {
-		again += " -keep-rtsp"
-	}
-	if p.keepMoQ {
-		again += " -keep-moq"
-	}
-	if len(p.harmless) > 0 {
-		again += " -harmless " + command.ShellQuote(strings.Join(p.harmless, ","))
-	}
-
-	r.paragraph("", "Run adopt on the unchanged file again, with the same variables. ORIGIN is the private address of the new host, and PEER is that of the peer.")
-	r.commands(again+" -origin-ip ORIGIN -peers PEER -copy "+command.ShellQuote(second)+" -firewall origin-2.nft | tail -n 1 >>"+peerFile, "srsx reload")
-	r.paragraph("", "On that host, run nft -f origin-2.nft, so that only the peer reaches the origin. Then start %s with %s.", p.product, second)
 	r.WriteString("\n")
 }

@@ -328,7 +328,7 @@ func (s *srsPlanner) moveAPI() error {
 
 func (s *srsPlanner) carryLogin(port string) error {
 	if !s.isOn("http_api.auth") {
-		s.note("SRS's API had no login. At a peer, all callers need one, also those on this host. WebRTC clients do not.",
+		s.usual(mayBreak, "SRS's API had no login. At a peer, all callers need one, also those on this host. WebRTC clients do not.",
 			`Add origin-api-auth: "USER:PASSWORD" to the peer's file, and give your programs that login. Or let them call the origin at `+s.atOrigin(port)+".")
 
 		return nil

@@ -56,7 +56,7 @@ func (s *srsPlanner) noteAPIPaths() {
 		s.note("The peer does not serve /gb/v1/publish/, by which a SIP server announces each GB28181 camera.", "Let that server "+callTheOrigin)
 	}
 
-	s.note("The peer does not pass on SRS's /metrics and /api/v1/forwards/.", "If a program uses them, let it "+callTheOrigin)
+	s.usual(mayBreak, "The peer does not pass on SRS's /metrics and /api/v1/forwards/.", "If a program uses them, let it "+callTheOrigin)
 }
 
 func (s *srsPlanner) noteVHost(vhost *directive) {
