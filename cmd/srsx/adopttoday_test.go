@@ -93,3 +93,16 @@ func TestAdoptPrintsTheChangesOfAnIncludedFile(t *testing.T) {
 	_, _, report := runLine(t.Context(), nil, "adopt", file)
 	requireTexts(t, "the report", report, []string{"--- " + ports, "+listen 127.0.0.1:21935;", "!" + log})
 }
+
+func TestAdoptLetsPlayersWaitForASlowSource(t *testing.T) {
+	t.Parallel()
+
+	const slow = "pathDefaults: {sourceOnDemandStartTimeout: 10s}\npaths: {a: {runOnDemandStartTimeout: 60s}, b: {sourceOnDemandStartTimeout: 30s}}"
+
+	runAdoptCases(t, "mediamtx.yml", []adoptCase{
+		{name: "the slowest path", text: slow, peer: []string{"source-timeout: 1m5s"}},
+		{name: "a variable", text: slow, env: map[string]string{"MTX_PATHS_B_SOURCEONDEMANDSTARTTIMEOUT": "2m"}, peer: []string{"source-timeout: 2m5s"}},
+		{name: "the default", text: "paths: {a: {runOnDemandStartTimeout: 10s}}", peer: []string{"!source-timeout"}},
+		{name: "days", text: "paths: {a: {runOnDemandStartTimeout: 1d}}", report: []string{`cannot read runOnDemandStartTimeout "1d"`}},
+	})
+}

@@ -84,6 +84,8 @@ func (x *exchange) awaitStart() error {
 	client.UseLargeChunks()
 	if x.start.publish { // see originConn.await
 		origin.BeforeRead = listen.QuickAck
+	} else {
+		x.setup.setTimeout(max(x.client.config.StepTimeout, x.client.config.SourceTimeout))
 	}
 	for !x.answered {
 		if err := x.forwardOne(); err != nil {

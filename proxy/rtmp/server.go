@@ -48,10 +48,11 @@ type Config struct {
 	// TcURLPort returns the port that an origin gets in a publisher's tcUrl. Default: 0, the client's own.
 	TcURLPort func(origin lb.Origin) uint16
 
-	StepTimeout  time.Duration // for each step until publish or play; default 10 s
-	SetupTimeout time.Duration // for all of them; default 30 s
-	WriteTimeout time.Duration // for a write without progress; default 30 s
-	IdleTimeout  time.Duration // for a publisher that sends nothing; default 60 s
+	StepTimeout   time.Duration // for each step until publish or play; default 10 s
+	SourceTimeout time.Duration // the least time that a player waits for its origin, which may first start a source
+	SetupTimeout  time.Duration // for all of them; default 30 s
+	WriteTimeout  time.Duration // for a write without progress; default 30 s
+	IdleTimeout   time.Duration // for a publisher that sends nothing; default 60 s
 
 	Uplink *uplink.Dialer // does TLS to origins; optional
 }

@@ -31,6 +31,8 @@ type originConn struct {
 	header   []string // lines of each request
 	login    rtspwire.Login
 
+	timeout time.Duration // for each answer after the first
+
 	sequence  int
 	methods   string // that the origin offers; may be empty
 	sessionID string
@@ -85,7 +87,7 @@ func (c *client) dialOrigin(ctx context.Context, session proxy.Session) (*origin
 
 		o := &originConn{
 			conn: conn, dialedAt: time.Now(), publish: c.request.Publish, url: "rtsp://" + c.address, login: rtspwire.Login{Secret: c.login},
-			header: []string{"User-Agent: srsx", hop.Header + ": " + mark},
+			header: []string{"User-Agent: srsx", hop.Header + ": " + mark}, timeout: max(answerTimeout, c.config.SourceTimeout),
 		}
 		if lb.IsEncrypted(session.Origin()) {
 			o.url = "rtsps://" + c.address
@@ -174,9 +176,9 @@ func (o *originConn) start(ctx context.Context) (info string, err error) {
 func (o *originConn) ask(ctx context.Context, method, url, sdp string, header ...string) (rtspwire.Message, error) {
 	wasSigned := o.login.CanSign()
 
-	m, err := o.roundTrip(ctx, answerTimeout, o.request(method, url, sdp, header...))
+	m, err := o.roundTrip(ctx, o.timeout, o.request(method, url, sdp, header...))
 	if err == nil && m.Status == http.StatusUnauthorized && !wasSigned && o.login.CanSign() {
-		m, err = o.roundTrip(ctx, answerTimeout, o.request(method, url, sdp, header...))
+		m, err = o.roundTrip(ctx, o.timeout, o.request(method, url, sdp, header...))
 	}
 	if err == nil {
 		err = o.errorOf(&m)

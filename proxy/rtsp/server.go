@@ -47,6 +47,9 @@ type Config struct {
 
 	Metrics prometheus.Registerer // default: none
 
+	// SourceTimeout is the least time that a player waits for its origin, which may first start a source. Optional.
+	SourceTimeout time.Duration
+
 	// IsStarting reports whether a channel on demand has just been started, so that its players should wait. Optional.
 	IsStarting func(lb.Stream) bool
 

@@ -90,6 +90,9 @@ type Config struct {
 	BodyTimeout   time.Duration // for a client to send its offer; default 10 s
 	Log           *slog.Logger  // default: none
 
+	// SourceTimeout is the least time that a player waits for its origin, which may first start a source. Optional.
+	SourceTimeout time.Duration
+
 	// Redirect returns the URL to which a new viewer is sent, or "" to serve it here. Optional.
 	Redirect func(*http.Request, lb.Stream) string
 	// Site is where other peers send viewers to this one. Optional.
@@ -134,7 +137,7 @@ func NewServer(config Config) *Server {
 	if config.Credentials == nil {
 		config.Credentials = func(lb.Origin) kind.Credentials { return "" }
 	}
-	config.AnswerTimeout = cmp.Or(config.AnswerTimeout, 15*time.Second)
+	config.AnswerTimeout = max(cmp.Or(config.AnswerTimeout, 15*time.Second), config.SourceTimeout)
 	config.BodyTimeout = cmp.Or(config.BodyTimeout, 10*time.Second)
 	s := &Server{
 		config: config, transport: newTransport(config.Uplink),

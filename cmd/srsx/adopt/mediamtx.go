@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+	"strings"
+	"time"
 )
 
 var typicalKey = regexp.MustCompile(`^(paths|pathdefaults|loglevel|auth\w+|\w+address)$`)
@@ -57,6 +59,7 @@ func (p *plan) adoptMediaMTX() error {
 	f.turnOffMoQ()
 	f.keepLiveView()
 	f.carryTrustedProxies()
+	f.carryStartTimeouts()
 	f.writeUsers()
 	f.closeTwins()
 	f.noteTheRest()
@@ -254,5 +257,31 @@ func (f *mtxFile) carryTrustedProxies() {
 	if slices.Contains(flags, "http") || slices.Contains(flags, "api") {
 		f.danger("If a trusted web server sends no X-Forwarded-For, the peer believes the header Forwarded. MediaMTX ignored that one.",
 			"Let your web server set X-Forwarded-For.")
+	}
+}
+
+// carryStartTimeouts lets players wait for a source on demand as long as MediaMTX does for its slowest path.
+func (f *mtxFile) carryStartTimeouts() {
+	const (
+		usual  = 10 * time.Second // MediaMTX's default, for which the peer needs no setting
+		margin = 5 * time.Second  // so that the player gets the origin's own answer
+	)
+
+	longest := usual
+	for _, g := range f.all {
+		if !strings.HasSuffix(fold(g.key), "ondemandstarttimeout") || g.value == "" {
+			continue
+		}
+
+		timeout, err := time.ParseDuration(g.value)
+		if err != nil {
+			f.note(fmt.Sprintf("adopt cannot read %s %.64q.", g.name, g.value), "Write a longer time as source-timeout in the peer's file.")
+		}
+
+		longest = max(longest, timeout)
+	}
+
+	if longest > usual {
+		f.settings.add("source-timeout", (longest + margin).String())
 	}
 }

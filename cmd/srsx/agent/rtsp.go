@@ -15,6 +15,7 @@ func (a *agent) startRTSP(ctx context.Context, engine *relay.Engine, flvEdge *ed
 		Opener: a.router, VHosts: a.vhosts.With(a.balancer), Keys: a.guard.Keys(), NodeID: a.dir.NodeID(), Log: a.log, IsStarting: a.channels.IsStarting,
 		Engine: engine, UDP: ports, Metrics: a.registry,
 	}
+	cfg.SourceTimeout = a.config.SourceTimeout
 	if flvEdge != nil {
 		cfg.Source = pulled.NewSource(flvEdge, a.balancer, a.log)
 	}

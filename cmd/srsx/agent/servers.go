@@ -51,9 +51,9 @@ func (a *agent) startRTMP(ctx context.Context, engine *relay.Engine) *edge.Edge 
 	cfg := rtmp.Config{
 		Opener: a.router, VHosts: a.vhosts.With(a.balancer), Trusted: a.config.TrustedBy("rtmp"), NodeID: a.dir.NodeID(), Log: a.log, Registered: a.originAt,
 		SendClientAddress: a.sendsClientHeader, SendProxy: a.sendsProxy, Engine: engine, Metrics: rtmp.NewMetrics(a.registry),
-		TcURLPort: a.kinds.TcURLPortOf,
-		Uplink:    &a.uplink,
-		Keys:      a.guard.Keys(),
+		TcURLPort: a.kinds.TcURLPortOf, SourceTimeout: a.config.SourceTimeout,
+		Uplink: &a.uplink,
+		Keys:   a.guard.Keys(),
 	}
 	a.media = a.channelMedia.Connect(cfg)
 
@@ -101,6 +101,7 @@ func (a *agent) startHTTP(ctx context.Context, engine *relay.Engine, flvEdge *ed
 		Opener:        a.router,
 		Finder:        currentBalancer{a.balancer, a.router},
 		Seats:         a.balancer,
+		SourceTimeout: c.SourceTimeout,
 		VHosts:        a.vhosts,
 		Trusted:       c.TrustedBy("http"),
 		NodeID:        a.dir.NodeID(),
@@ -204,6 +205,7 @@ func (a *agent) startWebRTC(ctx context.Context) (err error) {
 		Recheck: a.guard.Recheck, Profiles: a.kinds, Adviser: a.adviser, Credentials: a.kinds.CredentialsOf, Uplink: &a.uplink,
 		PathsOf: a.whipPaths, Log: a.log, Monitor: &a.board, UpstreamQuery: a.config.UpstreamQuery,
 		GuardsPlaying: a.router.Gate.GuardsPlaying,
+		SourceTimeout: a.config.SourceTimeout,
 		Group:         a.peers, HidesClients: a.config.HideClients, StrictCORS: a.config.StrictCORS, TerminatesWHIP: a.config.WHIPTerminate,
 	}
 	if a.predecessor != nil {

@@ -90,6 +90,7 @@ type Config struct {
 
 	OriginTTL      time.Duration `flag:"origin-ttl" env:"PROXY_ORIGIN_SERVER_TTL" default:"30s" as:"timeout" help:"time without a heartbeat before an origin is probed; it is down if the probe fails"`
 	PlaceTimeout   time.Duration `flag:"place-timeout" env:"PROXY_PLACE_TIMEOUT" default:"5s" as:"timeout" help:"how long a stream waits for an origin, when it is new or has lost its own"`
+	SourceTimeout  time.Duration `flag:"source-timeout" env:"PROXY_SOURCE_TIMEOUT" default:"10s" as:"timeout" help:"the least time that a player waits for its origin, which may first start a source on demand; not for SRT"`
 	PublisherGrace time.Duration `flag:"publisher-grace" env:"PROXY_PUBLISHER_GRACE" default:"5s" help:"how long players wait for an encoder that has lost its connection; 0: not at all"`
 	ShowBreak      time.Duration `flag:"show-break" env:"PROXY_SHOW_BREAK" default:"0s" reload:"true" help:"how long a guarded show waits for its encoder to return with the same credentials, so that guests stay in"`
 	RelayTick      time.Duration `flag:"relay-tick" env:"PROXY_RELAY_TICK" default:"5ms" help:"how long the relay batches media; 0: lowest latency, 20ms: least CPU"`

@@ -65,6 +65,9 @@ type Config struct {
 	StrictCORS   bool // allow only the sites that an origin allows
 	HidesClients bool // see [http1.Client]
 
+	// SourceTimeout is the least time that a player waits for its origin, which may first start a source. Optional.
+	SourceTimeout time.Duration
+
 	OriginTimeout time.Duration // for an origin's head, and each 16 KB of a file; default 20 s
 	HeaderTimeout time.Duration // for a client's head; default 10 s
 	IdleTimeout   time.Duration // between a client's requests; default 60 s
@@ -162,7 +165,7 @@ func newClient(c Config) *http1.Client {
 		OriginQuery:    func(query string) string { return c.VHosts.OriginQuery(query) },
 		HidesClients:   c.HidesClients,
 		WithoutSecrets: c.Keys.Remove,
-		Timeout:        cmp.Or(c.OriginTimeout, 20*time.Second),
+		Timeout:        max(cmp.Or(c.OriginTimeout, 20*time.Second), c.SourceTimeout),
 	}
 }
 
