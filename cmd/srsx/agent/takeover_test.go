@@ -293,10 +293,17 @@ func TestDoctorSaysWhatAnOriginCanNoLongerDo(t *testing.T) {
 	addr := startPages(t, "a")
 	one := fmt.Sprintf("origins:\n- {id: a, kind: mediamtx, rtmp: %q}\n", addr)
 	const adopted = "origin-pages: true\naccess: {}\n"
+	nginx := fmt.Sprintf("origins:\n- {id: a, kind: nginx-rtmp, labels: [first], rtmp: %q}\n", addr)
+	twoNginx := nginx + fmt.Sprintf("- {id: b, kind: nginx-rtmp, rtmp: %q}\n", startPages(t, "c"))
 
 	for config, want := range map[string]string{
 		one:           "unknown address rules .* peer's address .* pages and files are not served\n",
 		adopted + one: "",
+
+		adopted + nginx:    "",
+		adopted + twoNginx: "unknown if on_publish at nginx renames a stream.*\n",
+		"rules: [{match: '*/live/*', pool: first}]\n" + adopted + twoNginx: "",
+
 		"origin-pages: true\naccess: {play: [{allow: keys}]}\n" + one:                       "unknown address rules .* no longer protect\n",
 		"access: {play: [{from: 10.0.0.0/8}]}\n" + one:                                      "unknown an origin's own pages .*\n",
 		adopted + one + fmt.Sprintf("- {id: b, kind: srs, rtmp: %q}\n", startPages(t, "b")): "unknown this peer has no RTSP port.*\n",

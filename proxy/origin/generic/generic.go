@@ -51,5 +51,6 @@ func (n Nginx) Dialect(id kind.Identity) kind.Dialect {
 	d := n.Kind.Dialect(id)
 	d.NoFLV = true
 	d.NoH265 = true
+	d.MayRename = true
 	return d
 }

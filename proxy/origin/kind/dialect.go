@@ -24,6 +24,8 @@ type Dialect struct {
 	Playlists Layout
 	// FragmentedHLS means that HLS has fMP4 segments and a playlist for each track, or may have.
 	FragmentedHLS bool
+	// MayRename means that a hook of the origin can give an encoder's stream another name, and no API tells of it.
+	MayRename bool
 	// NoFLV means that the product has no HTTP-FLV.
 	NoFLV bool
 

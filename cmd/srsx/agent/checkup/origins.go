@@ -29,6 +29,13 @@ func (c *Checker) originFindings() (findings []doctor.Finding) {
 		note(strings.Join(lost, "; "), "srsx adopt FILE reads an origin's file, and writes these settings: "+strings.Join(remedies, "; "))
 	}
 
+	mayRename := slices.ContainsFunc(origins, func(o lb.OriginStatus) bool { return c.Kinds.Of(o.Origin).MayRename })
+	hasPools := slices.ContainsFunc(settings.Rules, func(r config.Rule) bool { return r.Pool != "" })
+	if mayRename && len(origins) > 1 && !hasPools {
+		note("if on_publish at nginx renames a stream by a redirect, viewers of the new name may get an origin that lacks it",
+			`keep both names at one origin by a rule with a pool; see "Keep streams at one origin" in docs/guides/adopt.md`)
+	}
+
 	return slices.Concat(findings, c.rtspFindings(settings, origins), awaitedOrigins(settings, origins))
 }
 
