@@ -13,7 +13,6 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
-	"srsx/proxy/srt/wire"
 )
 
 // mediaMTXCall is the body with which MediaMTX asks its authHTTPAddress.
@@ -28,6 +27,8 @@ type mediaMTXCall struct {
 	ID        uuid.UUID `json:"id"`
 	Query     string    `json:"query"` // without its question mark
 	UserAgent string    `json:"userAgent"`
+
+	isByHTTP bool
 }
 
 func (h *caller) mediaMTXCallOf(session uint64, r *proxy.Request) *mediaMTXCall {
@@ -53,14 +54,13 @@ func (h *caller) mediaMTXCallOf(session uint64, r *proxy.Request) *mediaMTXCall 
 	case lb.RTSP:
 		c.Token = tokenIn(query)
 	case lb.SRT:
-		id := wire.StreamID{}.WithParameters(r.Query)
-		c.User = id.User
-		c.Password = id.Password
-		c.Query = id.Query
+		c.cutSRTLogin()
 	case lb.RTC:
 		c.Protocol = "webrtc"
+		c.isByHTTP = true
 	default:
 		c.Protocol = "hls" // MediaMTX has no other players by HTTP
+		c.isByHTTP = true
 	}
 
 	c.Token = cmp.Or(c.Password, c.Token)
@@ -93,6 +93,23 @@ func (c *mediaMTXCall) readAuthorization(header string) {
 	} else {
 		c.Token = token
 	}
+}
+
+// cutSRTLogin takes the login out of the query, where the keys u and s of a stream ID stand. They have no escapes.
+func (c *mediaMTXCall) cutSRTLogin() {
+	var rest []string
+	for pair := range strings.SplitSeq(c.Query, "&") {
+		switch name, value, _ := strings.Cut(pair, "="); name {
+		case "u":
+			c.User = value
+		case "s":
+			c.Password = value
+		default:
+			rest = append(rest, pair)
+		}
+	}
+
+	c.Query = strings.Join(rest, "&")
 }
 
 // tokenIn returns the token of a protocol that has no header for it. A repeated parameter does not count.
@@ -132,8 +149,7 @@ func (c *mediaMTXCall) parseResponse(name string, status int, answer []byte) err
 
 // refusal returns a [proxy.ErrForbidden]. It asks a client by HTTP for its password, if that has shown nothing.
 func (c *mediaMTXCall) refusal(cause error) error {
-	isByHTTP := c.Protocol == "hls" || c.Protocol == "webrtc"
-	if isByHTTP && c.User+c.Token == "" {
+	if c.isByHTTP && c.User+c.Token == "" {
 		return fmt.Errorf("%w: %w: %w", proxy.ErrForbidden, proxy.ErrChallenge, cause)
 	}
 
