@@ -134,6 +134,10 @@ func (a *adoption) install(host *netns.Host) peertest.Terminal {
 	tlstest.NewCA(a.t).IssueRSA(a.t, filepath.Join(desk.Dir, "both.pem"), "media.example")
 
 	for name, text := range a.kind.files {
+		if a.program.IsAtLeast("8.0") { // it needs this key, which earlier versions refuse
+			text = strings.ReplaceAll(text, "auth { enabled on;", "auth { enabled on; type basic;")
+		}
+
 		path := filepath.Join(desk.Dir, strings.Replace(name, "main", "main"+a.ext, 1))
 		_ = os.MkdirAll(filepath.Dir(path), 0o700)
 		if err := os.WriteFile(path, []byte(a.names.Replace(text)+"\n"), 0o600); err != nil {
