@@ -266,6 +266,8 @@ func (o *offer) ticket(credentials sdp.Credentials, origin lb.Origin) relay.Tick
 	if !o.publish {
 		t.Query = o.target.Query
 		t.Bearer = bearerOf(o.request)
+		t.Authorization = o.request.Header.Get("Authorization")
+		t.LacksApp = o.target.LacksApp
 	}
 
 	return t

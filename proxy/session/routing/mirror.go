@@ -19,7 +19,8 @@ type Running struct {
 	Credentials sessions.Credentials `json:",omitempty"`
 
 	// To check a viewer again for the next show.
-	Show, Host, Query, Bearer, Page string `json:",omitempty"`
+	Show, Host, Query, Bearer, Page, Authorization string `json:",omitempty"`
+	LacksApp                                       bool   `json:",omitempty"`
 }
 
 func (s *Running) grant() proxy.Grant {
@@ -36,6 +37,7 @@ func (r *Router) Running() []Running {
 		running[i] = Running{
 			Info: e.Info(), Movable: e.Request.Movable, Protocol: e.Request.Protocol, Credentials: e.Credentials,
 			Show: e.Permit().Show(), Host: e.Request.Host, Query: e.Request.Query, Bearer: e.Request.Bearer, Page: e.Request.Page,
+			Authorization: e.Request.Authorization, LacksApp: e.Request.LacksApp,
 		}
 		if lease, held := e.Lease(); held {
 			running[i].Placement = lease.Placement
@@ -65,6 +67,8 @@ func (r *Router) Mirror(s Running, forward func(lb.Event)) (*Mirror, error) {
 	req.Query = s.Query
 	req.Bearer = s.Bearer
 	req.Page = s.Page
+	req.Authorization = s.Authorization
+	req.LacksApp = s.LacksApp
 	req.FromPeer = s.FromPeer
 	req.WhyRelayed = s.WhyRelayed
 

@@ -272,7 +272,8 @@ func (f *flow) request() (proxy.Request, bool) {
 	}
 	return proxy.Request{
 		Stream: t.Stream, Protocol: lb.RTC, Kind: proxy.Kind(t.Kind), Publish: t.Publish, Client: client, Origin: t.Origin, Permit: t.permit(),
-		Query: t.Query, Bearer: t.Bearer, UserAgent: t.UserAgent, Viewer: t.Viewer, FromPeer: t.FromPeer, WhyRelayed: t.WhyRelayed,
+		Query: t.Query, Bearer: t.Bearer, Authorization: t.Authorization, LacksApp: t.LacksApp,
+		UserAgent: t.UserAgent, Viewer: t.Viewer, FromPeer: t.FromPeer, WhyRelayed: t.WhyRelayed,
 	}, !t.Stream.IsZero()
 }
 

@@ -42,8 +42,10 @@ type Ticket struct {
 	WhyRelayed string          `json:"why_relayed,omitempty"`
 
 	// Of a viewer, so that the peer with its media can check it again. Never log them.
-	Query  string `json:"query,omitempty"`
-	Bearer string `json:"bearer,omitempty"`
+	Query         string `json:"query,omitempty"`
+	Bearer        string `json:"bearer,omitempty"`
+	Authorization string `json:"authorization,omitempty"`
+	LacksApp      bool   `json:"lacks_app,omitempty"`
 }
 
 // NewTicket returns the ticket of a session at an origin, without stream, client and resource.

@@ -63,7 +63,7 @@ func (r *Viewer) passAsNew(doubtSince time.Time) error {
 		}
 	}
 
-	passed := Grant{Query: link.QueryOfViewer(r.URL.RawQuery), Kind: InDoubt}
+	passed := Grant{Query: link.QueryOfViewer(r.URL.RawQuery) + r.Field("Authorization"), Kind: InDoubt}
 	if at := r.gate.GrantedAt(r.sessionKey(), passed); at.After(doubtSince) && time.Since(at) < show.RecheckInterval {
 		return nil
 	}

@@ -130,7 +130,7 @@ func (r *Viewer) hasLinkTo(of show.Show) bool {
 func (r *Viewer) showGrant(of show.Show) Grant {
 	query := link.WithoutParams(link.QueryOfViewer(r.URL.RawQuery), link.ContextParam+"=")
 
-	grant := Grant{Query: query, Show: of.ID, Kind: ToShow}
+	grant := Grant{Query: query + r.Field("Authorization"), Show: of.ID, Kind: ToShow}
 	if of.IsOver {
 		grant.Kind = AfterShow
 	}
