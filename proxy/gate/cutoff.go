@@ -3,7 +3,6 @@ package gate
 import (
 	"context"
 	"fmt"
-	"maps"
 	"sync"
 	"time"
 
@@ -11,7 +10,6 @@ import (
 	"srsx/lb/jobs"
 	"srsx/proxy"
 	"srsx/proxy/gate/show"
-	"srsx/proxy/panics"
 )
 
 // A peer without the log hears of no revocation, and operators revoke the keys of one show before the next. So if such
@@ -20,15 +18,12 @@ import (
 
 var errKeyInDoubt = fmt.Errorf("%w: this peer is cut off and sees another publisher, so the stream key may be revoked", proxy.ErrUnknownShow)
 
-// publishersSeen has the publishers of each origin that has an API, since the log was lost. It does not change.
-type publishersSeen struct {
-	first, last map[lb.OriginID]map[lb.Stream]string
-}
+// publishersSeen has the first and the last list of an origin since the log was lost. It does not change.
+type publishersSeen struct{ first, last map[lb.Stream]string }
 
 // checkStreamKey returns why a viewer is held back, or nil.
 func (g *Gate) checkStreamKey(stream lb.Stream, grant proxy.Grant) error {
-	seen := g.publishers.Load()
-	if seen == nil || grant.By != proxy.ByStreamKey {
+	if g.config.ServesAlone || grant.By != proxy.ByStreamKey {
 		return nil
 	}
 
@@ -38,8 +33,8 @@ func (g *Gate) checkStreamKey(stream lb.Stream, grant proxy.Grant) error {
 	}
 
 	placement, _, _ := g.host.Balancer().Lookup(stream)
-	now := seen.last[placement.Origin][stream]
-	hasChanged := now != "" && now != seen.first[placement.Origin][stream]
+	seen := g.publishersAt(placement.Origin)
+	hasChanged := seen.last[stream] != "" && seen.last[stream] != seen.first[stream]
 
 	// A show that is only heard of does not count: such news comes first when Redis is back.
 	isSeen := hasChanged || len(g.table.Publishers(stream)) > 0
@@ -56,11 +51,15 @@ func (g *Gate) checkStreamKey(stream lb.Stream, grant proxy.Grant) error {
 func (g *Gate) publishersJob() jobs.Job {
 	review := func(ctx context.Context) {
 		if g.contact.lostAt().IsZero() || !g.rules.Keys().HasLocks(false) {
-			g.publishers.Store(nil)
+			g.publishers.Clear()
 			return
 		}
 
-		g.publishers.Store(g.lookAtOrigins(ctx, g.publishers.Load()))
+		var looking sync.WaitGroup
+		for _, o := range g.host.Balancer().Origins() {
+			looking.Go(func() { g.lookAt(ctx, o.Origin) })
+		}
+		looking.Wait()
 
 		for _, e := range g.table.All() {
 			err := g.checkStreamKey(e.Request.Stream, e.Grant())
@@ -73,39 +72,27 @@ func (g *Gate) publishersJob() jobs.Job {
 	return jobs.Job{Name: "shows.publishers", Every: show.AskInterval, Do: jobs.Func(review)}
 }
 
-// lookAtOrigins keeps the last list of an origin that does not answer. before may be nil.
-func (g *Gate) lookAtOrigins(ctx context.Context, before *publishersSeen) *publishersSeen {
-	next := &publishersSeen{first: make(map[lb.OriginID]map[lb.Stream]string), last: make(map[lb.OriginID]map[lb.Stream]string)}
-	if before != nil {
-		maps.Copy(next.first, before.first)
-		maps.Copy(next.last, before.last)
-	}
-
+// lookAt keeps the last list of an origin that does not answer within a second.
+func (g *Gate) lookAt(ctx context.Context, origin lb.Origin) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 
-	var asking sync.WaitGroup
-	var adding sync.Mutex
-
-	for _, o := range g.host.Balancer().Origins() {
-		asking.Go(func() {
-			defer panics.Recover(nil)
-
-			ids, err := g.config.PublishersAt(ctx, o.Origin)
-			if err != nil {
-				return
-			}
-
-			adding.Lock()
-			defer adding.Unlock()
-
-			next.last[o.ID] = ids
-			if _, isKnown := next.first[o.ID]; !isKnown {
-				next.first[o.ID] = ids
-			}
-		})
+	ids, err := g.config.PublishersAt(ctx, origin)
+	if err != nil {
+		return
 	}
-	asking.Wait()
 
-	return next
+	seen := publishersSeen{first: g.publishersAt(origin.ID).first, last: ids}
+	if seen.first == nil {
+		seen.first = ids
+	}
+
+	g.publishers.Store(origin.ID, seen)
+}
+
+func (g *Gate) publishersAt(origin lb.OriginID) publishersSeen {
+	stored, _ := g.publishers.Load(origin)
+	seen, _ := stored.(publishersSeen)
+
+	return seen
 }

@@ -51,34 +51,23 @@ func (g *Gate) findGround(ctx context.Context, req *proxy.Request, grant proxy.G
 	if g.isHandedOver() { // the next try reaches the new process
 		return known, proxy.ErrShutdown
 	}
-	if g.DoubtSince(ctx, req.Stream).IsZero() {
+	if g.watch.DoubtSince(ctx, req.Stream).IsZero() {
 		return known, known.ID.CheckExpiry(grant)
 	}
 
-	if g.AwaitShow(ctx, req.Stream) {
+	if g.watch.Await(ctx, req.Stream) {
 		return known, errAskAgain
 	}
 
 	return known, errExpiredInDoubt
 }
 
-// DoubtSince returns since when this peer has been in doubt about a stream, or zero. The first call for a stream
-// without connected viewers takes a round trip, and 2 s at most.
-func (g *Gate) DoubtSince(ctx context.Context, stream lb.Stream) time.Time {
-	return g.watch.DoubtSince(ctx, stream)
-}
+// Watch returns the streams about which this peer is in doubt.
+func (g *Gate) Watch() *show.Watch { return g.watch }
 
-// IsInDoubt is DoubtSince for an edge that keeps asking. It does not wait.
+// IsInDoubt answers an edge that keeps asking. It does not wait.
 func (g *Gate) IsInDoubt(stream lb.Stream) bool {
 	return g.isGuarded(stream) && !g.watch.Follow(stream).IsZero()
-}
-
-// AwaitShow reports whether the doubt about a stream has ended within 3 s.
-func (g *Gate) AwaitShow(ctx context.Context, stream lb.Stream) bool {
-	ctx, cancel := context.WithTimeout(ctx, renewalTime)
-	defer cancel()
-
-	return g.watch.Await(ctx, stream)
 }
 
 // GuardedStreams returns those that viewers or pulls get here, in no order.
@@ -235,10 +224,8 @@ func (c *Client) ConfirmShow(ctx context.Context) error {
 	return c.entry.EndCause()
 }
 
-// showSource implements [show.Source] for each kind of peer.
-type showSource struct{ *Gate }
-
-func (g showSource) Unknown(ctx context.Context, streams []lb.Stream) (unknown []lb.Stream, isUrgent bool) {
+// unknownShows is the [show.Source] of each kind of peer.
+func (g *Gate) unknownShows(ctx context.Context, streams []lb.Stream) (unknown []lb.Stream, isUrgent bool) {
 	switch {
 	case g.isHandedOver():
 		return nil, false

@@ -12,6 +12,7 @@ package gate
 import (
 	"context"
 	"net/netip"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -61,7 +62,7 @@ type Gate struct {
 	members    *show.Members
 	watch      *show.Watch
 	contact    contact
-	publishers atomic.Pointer[publishersSeen] // nil while this peer has the log
+	publishers sync.Map // of publishersSeen by lb.OriginID; see cutoff.go
 	isThawing  atomic.Bool
 	renewals   singleflight.Group // by session and show
 	reviews    singleflight.Group // by stream
@@ -78,7 +79,7 @@ func New(host Host, table *sessions.Table, config Config) *Gate {
 	}
 
 	g.members = show.NewMembers(g.shows, config.Group, ownShows{g})
-	g.watch = show.NewWatch(showSource{g})
+	g.watch = show.NewWatch(g.unknownShows)
 
 	callNextShow.Handle(config.Group, g.answerNextShow)
 	callEndShow.Handle(config.Group, g.answerEndShow)

@@ -25,7 +25,7 @@ func (g *Gate) remoteShow(ctx context.Context, stream lb.Stream) (show.Answer, e
 	return g.remote.Latest(ctx, stream, g.rules.SignPull(stream, ""))
 }
 
-// unknownUpstream is [show.Source.Unknown] for such an edge. It also checks the viewers that upstream has not named the show for.
+// unknownUpstream is the [show.Source] of such an edge. It also checks the viewers that upstream has not named the show for.
 func (g *Gate) unknownUpstream(ctx context.Context, streams []lb.Stream) (unknown []lb.Stream, isUrgent bool) {
 	var asking sync.WaitGroup
 	var adding sync.Mutex

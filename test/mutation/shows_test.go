@@ -63,7 +63,7 @@ func privateShows() map[string]mutation {
 			gate("TestDoubtRemovesOnlyTheSecondGround"), "has run out in doubt",
 		},
 		"a private show takes no expired guest in doubt": {
-			"proxy/gate/doubt.go", "g.DoubtSince(ctx, req.Stream).IsZero()", "true",
+			"proxy/gate/doubt.go", "g.watch.DoubtSince(ctx, req.Stream).IsZero()", "true",
 			gate("TestDoubtRemovesOnlyTheSecondGround"), "its reconnect",
 		},
 		"a private show keeps its guests beside a dead peer": {

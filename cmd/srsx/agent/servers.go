@@ -130,7 +130,7 @@ func (a *agent) startHTTP(ctx context.Context, engine *relay.Engine, flvEdge *ed
 		Audience:      a.router.Gate.Audience,
 		Namesakes:     a.router.Gate.Namesakes,
 		NameShow:      a.router.Gate.NameShow,
-		Doubts:        a.router.Gate,
+		Doubts:        a.router.Gate.Watch(),
 		Played:        a.router.Gate.NotePlayed,
 		Shows:         a.shows,
 		Uplink:        &a.uplink,

@@ -31,7 +31,7 @@ const (
 	maxFeeders  = 1 << 16
 )
 
-// Members is the [Source] of a member of a cluster. It knows the show of a stream in two cases:
+// Members asks the members of a cluster. This peer knows the show of a stream in two cases:
 //
 //   - A peer that answers has its encoder. That may be this one.
 //   - All members answer, so none has begun another show unheard.
@@ -52,7 +52,7 @@ type Own interface {
 	LostLogAt() time.Time
 }
 
-// NewMembers returns the source, and lets this peer answer the others.
+// NewMembers also lets this peer answer the others.
 func NewMembers(shows *Register, peers *group.Group, own Own) *Members {
 	m := &Members{shows: shows, peers: peers, own: own, feeders: lru.New[lb.Stream, group.Member](maxFeeders)}
 	callOnAir.Serve(peers, m.answer)
@@ -93,7 +93,7 @@ func (m *Members) IsFed(ctx context.Context, stream lb.Stream) bool {
 	return len(unfed) == 0
 }
 
-// Unknown implements [Source].
+// Unknown is the [Source] of a member.
 func (m *Members) Unknown(ctx context.Context, streams []lb.Stream) (unknown []lb.Stream, isUrgent bool) {
 	if m.peers.IsSingle() {
 		return nil, false

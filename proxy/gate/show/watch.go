@@ -31,12 +31,9 @@ const (
 	watchTime = 20 * time.Second
 )
 
-// Source knows more about shows than this peer.
-type Source interface {
-	// Unknown returns those of the streams that may have a show which this peer has not heard of. It returns when
-	// ctx ends. isUrgent means that the next encoder would not wait for this peer.
-	Unknown(ctx context.Context, streams []lb.Stream) (unknown []lb.Stream, isUrgent bool)
-}
+// Source returns those of the streams that may have a show which this peer has not heard of. It returns when ctx ends.
+// isUrgent means that the next encoder would not wait for this peer.
+type Source func(ctx context.Context, streams []lb.Stream) (unknown []lb.Stream, isUrgent bool)
 
 // Watch keeps track of the streams about which this peer is in doubt. It is safe for concurrent use, and needs a call
 // of Refresh each [AskInterval].
@@ -91,8 +88,11 @@ func (w *Watch) DoubtSince(ctx context.Context, stream lb.Stream) time.Time {
 	return w.Follow(stream)
 }
 
-// Await reports whether the doubt about a stream has ended before ctx.
+// Await reports whether the doubt about a stream has ended within 3 s. An encoder usually returns in that time.
 func (w *Watch) Await(ctx context.Context, stream lb.Stream) bool {
+	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
+	defer cancel()
+
 	for !w.DoubtSince(ctx, stream).IsZero() {
 		if !jobs.Sleep(ctx, AskInterval/5) {
 			return false
@@ -130,7 +130,7 @@ func (w *Watch) Ask(ctx context.Context, streams ...lb.Stream) {
 	defer cancel()
 
 	asked := time.Now()
-	unknown, isUrgent := w.source.Unknown(ctx, streams)
+	unknown, isUrgent := w.source(ctx, streams)
 
 	isUnknown := make(map[lb.Stream]bool, len(unknown))
 	for _, stream := range unknown {

@@ -91,7 +91,7 @@ type Config struct {
 	Keys          streamkey.Keys
 	Audience      func(lb.Stream) access.Audience
 	Namesakes     func(lb.Stream) []lb.Stream
-	Doubts        admit.Doubts
+	Doubts        *show.Watch
 	Played        func(proxy.Request)
 	Shows         *show.Register
 	IsStarting    func(lb.Stream) bool

@@ -89,7 +89,6 @@ func New(config Config) *Finder {
 // Run applies hooks, and polls the origins while this peer leads, until ctx ends.
 func (f *Finder) Run(ctx context.Context) {
 	defer (&http.Client{Transport: f.config.Transport}).CloseIdleConnections()
-	defer f.views.cancelAll()
 
 	var polls sync.WaitGroup
 	defer polls.Wait()

@@ -83,7 +83,7 @@ func (f *Finder) List(ctx context.Context, o lb.Origin) (Listing, error) {
 
 // list returns a fresh answer, whose field publishers the caller may change.
 func (f *Finder) list(ctx context.Context, o lb.Origin, keepAlive bool) (Listing, error) {
-	listing, err := f.views.fresh(ctx, o, func(ctx context.Context) (Listing, error) { return f.fetch(ctx, o, keepAlive) })
+	listing, err := f.views.next(ctx, o, func(ctx context.Context) (Listing, error) { return f.fetch(ctx, o, keepAlive) })
 	listing.publishers = slices.Clone(listing.publishers)
 
 	return listing, err
@@ -94,6 +94,9 @@ func (f *Finder) fetch(ctx context.Context, o lb.Origin, keepAlive bool) (Listin
 	if isUpstreamPeer {
 		return Listing{}, kind.ErrUnsupported
 	}
+
+	ctx, cancel := context.WithTimeout(ctx, listTimeout)
+	defer cancel()
 
 	client := kind.Client{
 		Origin: o, Credentials: kind.Credentials(f.config.Credentials(o)), Transport: f.config.Transport, KeepAlive: keepAlive, Decoding: f.decoding,

@@ -19,6 +19,7 @@ func withView(t *testing.T, test func(f *fleet, a lb.Origin)) {
 		f.follows.Store(true)
 		a, _ := f.Origin("a")
 		test(f, a.Origin)
+		time.Sleep(time.Minute) // a request outlives its callers
 	})
 }
 

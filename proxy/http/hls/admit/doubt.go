@@ -1,23 +1,13 @@
 package admit
 
 import (
-	"context"
 	"time"
 
-	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/gate/show"
 	"srsx/proxy/http/hls/link"
 	"srsx/proxy/http/hls/route"
 )
-
-// Doubts tells the streams that may have a show which this peer has not heard of; see package gate.
-type Doubts interface {
-	// DoubtSince returns zero if the show is known.
-	DoubtSince(ctx context.Context, stream lb.Stream) time.Time
-	// AwaitShow waits some seconds for the end of a doubt, and reports whether that has come.
-	AwaitShow(ctx context.Context, stream lb.Stream) bool
-}
 
 // CheckInDoubt must follow [Viewer.CheckShow]. In doubt, a link to a playlist and a session count for nothing: the
 // viewer must pass as a new one. The link of a segment is a credential of its own.
@@ -39,7 +29,7 @@ func (r *Viewer) CheckInDoubt(ref route.ShowRef, of show.Show) error {
 	}
 
 	// Its encoder may be about to return.
-	if doubts.AwaitShow(r.Context(), ref.Stream()) && r.gate.Streams.LatestShow(ref).ID == of.ID {
+	if doubts.Await(r.Context(), ref.Stream()) && r.gate.Streams.LatestShow(ref).ID == of.ID {
 		return nil
 	}
 

@@ -13,6 +13,7 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/gate/access"
 	"srsx/proxy/gate/permits"
+	"srsx/proxy/gate/show"
 	"srsx/proxy/http/hls/link"
 	"srsx/proxy/http/hls/route"
 	"srsx/proxy/session/viewerid"
@@ -28,7 +29,7 @@ type Gate struct {
 	CORS     *http1.CORS
 	// Authorize decides on requests beyond what their session was admitted for. Default: nothing is guarded.
 	Authorize func(context.Context, proxy.Request) (*proxy.Permit, error)
-	Doubts    Doubts              // may be nil
+	Doubts    *show.Watch         // may be nil
 	Rules     Rules               // may be nil
 	Played    func(proxy.Request) // hears once of each viewer that gets a list of segments; may be nil
 	// Audience says which viewers may play a stream while viewers need permission. Default: [access.Guests].
