@@ -49,8 +49,9 @@ const (
 	HasToken  Name = "has-token"  // is the API token of a preview still valid?
 
 	// proxy/gate/show.
+	KnowsShows Name = "knows-shows" // hear of a row; a peer of 0.7.0 names its shows only if all others answer this
 
-	// proxy/session/routing.
+	// proxy/gate.
 	NextShow   Name = "next-show"    // check your viewers of a stream again; edges with a token answer it too
 	ShowsOnAir Name = "shows-on-air" // the latest shows of these streams, and which of them your encoders send
 	EndShow    Name = "end-show"     // disconnect the encoder of a stream

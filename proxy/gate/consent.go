@@ -103,7 +103,7 @@ func (c *Client) settleConsent() {
 	consent := c.gate.consentOf(&e.Request)
 
 	hasMedia := e.Bytes() > maxWaitingBytes || (e.Bytes() >= MinMediaBytes && !e.Request.Kind.IsPolled() && hasPlayed(e))
-	if hasMedia || errors.Is(e.EndCause(), proxy.ErrKicked) {
+	if hasMedia || errors.Is(e.Owner.EndCause(), proxy.ErrKicked) {
 		consent.Use()
 		return
 	}

@@ -221,7 +221,7 @@ func (c *Client) ConfirmShow(ctx context.Context) error {
 		return true, nil
 	})
 
-	return c.entry.EndCause()
+	return c.entry.Owner.EndCause()
 }
 
 // unknownShows is the [show.Source] of each kind of peer.

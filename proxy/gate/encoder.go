@@ -2,6 +2,7 @@ package gate
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -99,13 +100,18 @@ func (c *Client) AddLogin(ctx context.Context, login string) (hasBegun bool) {
 	return hasBegun
 }
 
-// NoteStop is for an encoder that has left without a grace. Its break begins now, because it may be back before
+// NoteStop is for an encoder that has left. Without a grace, its break begins now, because it may be back before
 // the log says that it has left.
-func (c *Client) NoteStop(ctx context.Context) {
+func (c *Client) NoteStop(ctx context.Context, reason error) {
+	if errors.Is(reason, proxy.ErrReplaced) || errors.Is(reason, proxy.ErrShutdown) { // the show may go on without this session
+		return
+	}
+
 	e := c.entry
 	record := c.gate.shows.RecordOf(e.Request.Stream)
+	hasSentShow := record.ID != "" && e.Bytes() > 0 && record.ID == showIn(e).ID && record.Encoder == encoderOf(e)
 
-	if e.Bytes() > 0 && record.ID == showIn(e).ID && record.Encoder == encoderOf(e) {
+	if hasSentShow && !c.gate.host.HasGrace(e.Request.Stream) {
 		c.gate.shows.End(ctx, e.Request.Stream)
 	}
 }
@@ -167,7 +173,7 @@ func (g ownShows) Fed(streams []lb.Stream) []lb.Stream {
 	}
 
 	sends := func(e *sessions.Entry) bool { // without bytes, the origin may yet refuse it
-		return e.Bytes() > 0 && e.EndCause() == nil && g.CheckEncoder(e) == nil
+		return e.Bytes() > 0 && e.Owner.EndCause() == nil && g.CheckEncoder(e) == nil
 	}
 
 	return slices.DeleteFunc(slices.Clone(streams), func(stream lb.Stream) bool {

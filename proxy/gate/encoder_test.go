@@ -80,6 +80,22 @@ func TestBreakHoldsForAnEncoderThatIsBackInTime(t *testing.T) {
 	}
 }
 
+// The jobs of that peer do not run, as if the event of the encoder's end were late.
+func TestBreakBeginsBeforeThePeerHearsOfIt(t *testing.T) {
+	for _, end := range []error{io.EOF, proxy.ErrPublisherLost} {
+		withFleet(t, nil, func(f *fleet) {
+			late := f.newPeer("a", func(_ *fleet, c *routing.Config) { c.PublisherGrace = 0 })
+			late.shows.SetBreak(time.Minute)
+			late.cutOff() // so the rows of the others do not reach it either
+
+			late.perform("key=anna").End(end)
+			if !late.continues(proxy.Request{Query: "key=anna"}) {
+				t.Errorf("after %v, the encoder begins a new show", end)
+			}
+		})
+	}
+}
+
 // The log of that peer still says that the stream is published.
 func TestNoShowGoesOnAfterALongOutage(t *testing.T) {
 	for outage, continues := range map[time.Duration]bool{3 * time.Second: true, time.Minute: false} {

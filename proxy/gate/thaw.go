@@ -33,7 +33,7 @@ func (g *Gate) ReviewAfterFreeze(ctx context.Context, length time.Duration) {
 	defer cancel()
 
 	for _, e := range all {
-		if g.isConnectedViewer(e) && e.EndCause() != nil {
+		if g.isConnectedViewer(e) && e.Owner.EndCause() != nil {
 			_ = g.table.AwaitEnd(closing, e.ID) // it is canceled in any case
 		}
 	}
@@ -74,7 +74,7 @@ func (g *Gate) restartShows(ctx context.Context, among []*sessions.Entry) {
 	defer beginning.Wait()
 
 	for _, e := range among {
-		isEncoder := e.Request.Publish && !isOfChannel(&e.Request) && e.EndCause() == nil
+		isEncoder := e.Request.Publish && !isOfChannel(&e.Request) && e.Owner.EndCause() == nil
 		if isEncoder && g.shows.IsGuarded(e.Request.Stream) {
 			beginning.Go(func() { g.beginShow(ctx, e) })
 		}

@@ -14,6 +14,7 @@ import (
 // encoder publishes a pattern and reconnects for ever, as encoders do.
 type encoder struct {
 	name string
+	stop func() // returns when it has left
 
 	mu      sync.Mutex
 	broken  time.Time     // guarded by mu; first attempt since it was cut off; zero: publishing
@@ -100,8 +101,8 @@ func startEncoder(t *testing.T, to mediatest.Target, name string) *encoder {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
-	t.Cleanup(func() { cancel(); running.Wait() })
-	e := &encoder{name: name}
+	e := &encoder{name: name, stop: func() { cancel(); running.Wait() }}
+	t.Cleanup(e.stop)
 	running.Go(func() { e.run(ctx, to) })
 	return e
 }

@@ -8,10 +8,14 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"srsx/proxy/admin/client"
 	"srsx/proxy/media/m3u8"
+	"srsx/test/kit/mediatest"
+	"srsx/test/kit/peertest"
 	"srsx/test/kit/waittest"
 )
 
@@ -48,6 +52,62 @@ func TestUpgradeKeepsTheGuestsOfAPrivateShow(t *testing.T) {
 	}
 
 	requireUncut(t, []*encoder{cam.encoder})
+}
+
+// Only the last peer has the new release. A peer of the old one names its shows only if all others answer it.
+func TestUpgradeKeepsExpiredGuestsFromTheNextShow(t *testing.T) {
+	t.Parallel()
+	heavy(t)
+
+	const ticketTime = 10 * time.Second
+
+	f := startOldFleet(t, "raft")
+	register(t, f.fleet, "o1")
+	f.installed[2].upgrade(t)
+	f.awaitMembers(t, 3)
+
+	roomWith := func(key client.KeyRequest) string {
+		key.Stream = "live/room"
+		return "room?key=" + createKey(t, f.peers[2], key).Secret
+	}
+	roomWith(client.KeyRequest{Play: true}) // it locks the room
+
+	last := startEncoder(t, live(f.peers[0].RTMP), roomWith(client.KeyRequest{}))
+	for _, next := range []*peertest.Peer{f.peers[0], f.peers[2]} {
+		awaitPublishing(t, []*encoder{last})
+
+		ticket := roomWith(client.KeyRequest{Play: true, For: ticketTime.String()})
+		expiry := time.Now().Add(ticketTime + time.Second)
+
+		var connected atomic.Int32
+		for _, p := range f.peers {
+			guest, err := mediatest.Dial(t.Context(), live(p.RTMP))
+			if err == nil {
+				err = guest.Play(ticket)
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+
+			connected.Add(1)
+			go func() {
+				defer connected.Add(-1)
+
+				for err == nil {
+					_, _, err = guest.NextFrame()
+				}
+			}()
+		}
+
+		time.Sleep(time.Until(expiry))
+		if connected.Load() != 3 {
+			t.Fatalf("%d of 3 guests have kept their show", connected.Load())
+		}
+
+		last.stop()
+		last = startEncoder(t, live(next.RTMP), roomWith(client.KeyRequest{}))
+		waittest.Eventually(t, "the show at "+next.Node+" disconnects the guests", func() bool { return connected.Load() == 0 })
+	}
 }
 
 // A load balancer sends each request to another peer. The stream moves at each stage of the upgrade.

@@ -55,7 +55,7 @@ func privateShows() map[string]mutation {
 			gate("TestReviewAfterAFreezeLeavesOnlyGuestsWithAGround"), "a member is missing",
 		},
 		"a private show does not wait in the sockets of a frozen peer": {
-			"proxy/gate/thaw.go", "e.EndCause() != nil", "false",
+			"proxy/gate/thaw.go", "e.Owner.EndCause() != nil", "false",
 			gate("TestReviewAfterAFreezeWaitsUntilAGuestIsGone"), "the guest's session is open",
 		},
 		"a private show loses the guests that expire in doubt": {

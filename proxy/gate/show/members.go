@@ -13,7 +13,16 @@ import (
 	"srsx/proxy/lru"
 )
 
-const callOnAir = group.Call[onAirQuestion, onAirAnswer](group.ShowsOnAir)
+const (
+	callOnAir   = group.Call[onAirQuestion, onAirAnswer](group.ShowsOnAir)
+	callHearRow = group.Call[heardRow, group.Nothing](group.KnowsShows)
+)
+
+// heardRow is one that the log has not taken. It may be empty.
+type heardRow struct {
+	Key   string `json:"key"`
+	Value string `json:"value"`
+}
 
 type onAirQuestion struct {
 	Streams []lb.Stream `json:"streams,omitempty"` // none: all
@@ -57,7 +66,17 @@ func NewMembers(shows *Register, peers *group.Group, own Own) *Members {
 	m := &Members{shows: shows, peers: peers, own: own, feeders: lru.New[lb.Stream, group.Member](maxFeeders)}
 	callOnAir.Serve(peers, m.answer)
 
+	if shows != nil {
+		callHearRow.Serve(peers, m.hearRow)
+	}
+
 	return m
+}
+
+func (m *Members) hearRow(news heardRow) group.Nothing {
+	m.shows.hear(row{key: news.Key, value: news.Value})
+
+	return group.Nothing{}
 }
 
 func (m *Members) answer(q onAirQuestion) (a onAirAnswer) {

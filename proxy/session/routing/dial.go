@@ -35,7 +35,7 @@ func (s *session) Dial(ctx context.Context) (net.Conn, error) {
 			return conn, nil
 		}
 
-		if ended := s.endCause(); ended != nil || !errors.Is(err, proxy.ErrUnreachable) || errors.Is(ctx.Err(), context.Canceled) {
+		if ended := s.EndCause(); ended != nil || !errors.Is(err, proxy.ErrUnreachable) || errors.Is(ctx.Err(), context.Canceled) {
 			return nil, cmp.Or(ended, err)
 		}
 

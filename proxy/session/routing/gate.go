@@ -46,7 +46,7 @@ func (s *session) AddLogin(ctx context.Context, login string) error {
 		s.arriveAt(ctx, s.Origin())
 	}
 
-	return s.endCause()
+	return s.EndCause()
 }
 
 // noteSending is for a publisher whose media flows.

@@ -23,7 +23,7 @@ func (s *session) changeLease(ctx context.Context, change leaseChange) error {
 	s.leaseMu.Lock()
 	defer s.leaseMu.Unlock()
 
-	if ended := s.endCause(); ended != nil { // End may have released the lease
+	if ended := s.EndCause(); ended != nil { // End may have released the lease
 		return ended
 	}
 

@@ -140,6 +140,9 @@ func (m *Mirror) takesSlot() bool { return !m.Request.Kind.IsPolled() }
 // Context is canceled, with the reason as its cause, when the old process must end the session.
 func (m *Mirror) Context() context.Context { return m.ctx }
 
+// EndCause implements sessions.Owner.
+func (m *Mirror) EndCause() error { return context.Cause(m.ctx) }
+
 // Close removes the mirror. Call it once.
 func (m *Mirror) Close() {
 	lease, held := m.Lease()

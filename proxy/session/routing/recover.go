@@ -18,7 +18,7 @@ import (
 var errBroken = errors.New("its connections broke")
 
 func (s *session) Recover(ctx context.Context, from lb.Origin, cause error) error {
-	if ended := s.endCause(); ended != nil {
+	if ended := s.EndCause(); ended != nil {
 		return ended
 	}
 
@@ -50,7 +50,7 @@ func (s *session) Recover(ctx context.Context, from lb.Origin, cause error) erro
 		s.watchOrigin(ctx)
 	}
 
-	return cmp.Or(s.endCause(), err)
+	return cmp.Or(s.EndCause(), err)
 }
 
 func (s *session) AwaitPublisher(ended func()) (stop func()) {

@@ -78,7 +78,8 @@ func (s *session) watchOrigin(ctx context.Context) {
 	}
 }
 
-func (s *session) endCause() error { return context.Cause(s.ctx) }
+// EndCause implements sessions.Owner.
+func (s *session) EndCause() error { return context.Cause(s.ctx) }
 
 // bounded limits ctx to the place timeout and the session's lifetime.
 func (s *session) bounded(ctx context.Context) (context.Context, context.CancelFunc) {
@@ -116,7 +117,7 @@ func (s *session) Unreachable(ctx context.Context, failed lb.Origin, cause error
 func (s *session) End(err error) {
 	s.end.Do(func() {
 		used := s.usage(err)
-		if cause := s.endCause(); cause != nil && !errors.Is(cause, context.Canceled) {
+		if cause := s.EndCause(); cause != nil && !errors.Is(cause, context.Canceled) {
 			err = cause // this peer ended the session, and err is only the symptom
 		}
 		s.Cancel(context.Canceled)
@@ -127,8 +128,9 @@ func (s *session) End(err error) {
 		}
 		if held && s.deservesGrace(err) {
 			s.router.startGrace(lease, s.Credentials)
-		} else if s.Request.Publish && proxy.IsNormalEnd(err) {
-			s.client.NoteStop(s.ctx)
+		}
+		if s.Request.Publish {
+			s.client.NoteStop(s.ctx, err)
 		}
 		s.release()
 		s.leaseMu.Unlock()

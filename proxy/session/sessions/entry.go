@@ -57,16 +57,13 @@ type Entry struct {
 
 // Owner decides what a change in the balancer's state means for a session. Its methods must not block.
 type Owner interface {
-	// Context is canceled when the session must end.
-	Context() context.Context
+	// EndCause returns why the session must end, or nil.
+	EndCause() error
 	// Reconcile makes the session match the current state.
 	Reconcile()
 	// Notify is Reconcile after an event, which may be an operator's command that ends the session.
 	Notify(event lb.Event)
 }
-
-// EndCause returns why the session must end, or nil.
-func (e *Entry) EndCause() error { return context.Cause(e.Owner.Context()) }
 
 // Permit returns what the session is admitted to.
 func (e *Entry) Permit() *proxy.Permit { return e.permit.Load() }
