@@ -142,6 +142,14 @@ func TestLinkToAPlaylistOutlivesItsAddressByHours(t *testing.T) {
 	}
 }
 
+func TestLinkToAPlaylistKeepsWhatAHookMayRead(t *testing.T) {
+	g := access.New(access.Config{}, access.Peers{HooksDecide: func() bool { return true }})
+
+	if got := g.Credentials(`hls_ctx=1&token="a"&srsx=hint&user=b`); got != "token=%22a%22&user=b" {
+		t.Errorf("the link keeps %q", got)
+	}
+}
+
 func TestAdmittedClientReconnectsAtAnyPeerForAWhile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		groups := grouptest.Mesh("first", "other")

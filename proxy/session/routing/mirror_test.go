@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"srsx/lb"
 	"srsx/lb/local"
 	"srsx/proxy"
 	"srsx/proxy/ratelimit"
@@ -35,6 +36,25 @@ func TestMirroredSessionKeepsItsIDAndCountsAgainstLimits(t *testing.T) {
 	}
 	mirror.Close()
 	open(t, next).End(nil)
+}
+
+func TestMirrorKeepsWhatTheGateChecksAgain(t *testing.T) {
+	b := local.New(local.Config{Peer: "p", Probe: alwaysUp})
+	defer b.Close() //nolint:errcheck // in memory
+	register(t, b, "a")
+
+	former := routing.New(b, routing.Config{})
+	s, err := former.Open(t.Context(), proxy.Request{Stream: stream, Protocol: lb.RTMP, Query: "q", Bearer: "b", Authorization: "a", LacksApp: true})
+	requireErr(t, "Open", err, nil)
+	defer s.End(nil)
+
+	mirror, err := routing.New(b, routing.Config{}).Mirror(former.Running()[0], nil)
+	requireErr(t, "Mirror", err, nil)
+	defer mirror.Close()
+
+	if r := mirror.Request; r.Query+r.Bearer+r.Authorization != "qba" || !r.LacksApp {
+		t.Errorf("the mirror has %+v", r)
+	}
 }
 
 // HLS viewers reconnect to the new process at once.
