@@ -95,8 +95,13 @@ func TestHookIsAskedAgainOnlyInDoubt(t *testing.T) {
 
 func TestExpiredGuestStaysWhileItsShowIsKnown(t *testing.T) {
 	for name, fault := range map[string]func(*fleet, proxy.Session){
-		"a third peer is lost":                      func(f *fleet, _ proxy.Session) { f.c.cutOff() },
-		"all peers answer, between two shows":       func(_ *fleet, encoder proxy.Session) { encoder.End(io.EOF) },
+		"a third peer is lost":                func(f *fleet, _ proxy.Session) { f.c.cutOff() },
+		"all peers answer, between two shows": func(_ *fleet, encoder proxy.Session) { encoder.End(io.EOF) },
+		"it is silent beside a dead peer": func(f *fleet, encoder proxy.Session) {
+			f.c.cutOff()
+			time.Sleep(time.Minute)
+			stallEncodersPeer(f, encoder)
+		},
 		"the encoder returns at another peer":       moveEncoder,
 		"the encoder's peer is silent for a moment": stallEncodersPeer,
 	} {
@@ -122,7 +127,7 @@ func moveEncoder(f *fleet, encoder proxy.Session) {
 func stallEncodersPeer(f *fleet, _ proxy.Session) {
 	time.Sleep(100 * time.Millisecond)
 	f.a.cutOff()
-	time.Sleep(800 * time.Millisecond)
+	time.Sleep(1500 * time.Millisecond)
 	f.a.cut.Store(nil)
 }
 

@@ -146,15 +146,17 @@ func (p *peer) reachLog() error {
 func (p *peer) ask(ctx context.Context, id string, message []byte) ([]byte, error) {
 	p.fleet.questions.Add(1)
 
-	for _, other := range p.fleet.peers() {
-		if other.name == id && other.cut.Load() == nil && p.cut.Load() == nil {
-			return other.group.AnswerWithin(ctx, message)
+	for { // as TCP does, it tries until the line is back
+		for _, other := range p.fleet.peers() {
+			if other.name == id && other.cut.Load() == nil && p.cut.Load() == nil {
+				return other.group.AnswerWithin(ctx, message)
+			}
+		}
+
+		if !jobs.Sleep(ctx, 70*time.Millisecond) {
+			return nil, ctx.Err()
 		}
 	}
-
-	<-ctx.Done()
-
-	return nil, ctx.Err()
 }
 
 func (p *peer) known() (members []group.Member) {

@@ -125,19 +125,25 @@ func (m *Members) Unknown(ctx context.Context, streams []lb.Stream) (unknown []l
 
 	// Without Redis, no member is ever missed here, although the others miss this one.
 	lostAt := m.own.LostLogAt()
-	isUrgent = m.IsAnyMissing() || (!lostAt.IsZero() && time.Since(lostAt) > DoubtTime)
-	if isUrgent {
+	isCutOff := !lostAt.IsZero() && time.Since(lostAt) > DoubtTime
+	if isCutOff {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, quickAnswer/2)
 		defer cancel()
 	}
 
 	unfed, haveAllAnswered := m.ask(ctx, m.peers.Holders(0, unfed...).AndSelf(), unfed)
-	if haveAllAnswered && !isUrgent && lostAt.IsZero() {
+
+	switch {
+	case !haveAllAnswered: // the encoder's peer may only be slow
+		return unfed, isCutOff
+	case m.IsAnyMissing():
+		return unfed, true
+	case !lostAt.IsZero():
+		return unfed, isCutOff
+	default:
 		return nil, false
 	}
-
-	return unfed, isUrgent
 }
 
 // askLastFeeders spares the other peers the questions about a show that stays at its peer.
