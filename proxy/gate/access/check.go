@@ -145,7 +145,7 @@ func (c *check) allow(list *ruleList, s lb.Stream) (*rule, error) {
 }
 
 // allowForm checks a name that some origins derive from the client's own. The client must pass its
-// rule too. But a form is seldom a stream, and if it is one, the router has made it an alias. So
+// rule too. But a form is seldom a stream, and if it is one, the gate has made it an alias. So
 // the rule does not count if the client's own rule is an exception to it: live/john.doe may have
 // a key of its own beside a key for live/*.
 func (c *check) allowForm(list *ruleList, ownRule *rule, form lb.Stream) error {

@@ -8,7 +8,7 @@ import (
 )
 
 // Recheck returns why the session of a grant must end, or nil. Only a revoked stream key or a removed token
-// ends one: new rules and expiry apply to new clients, and the router applies new locks.
+// ends one: new rules and expiry apply to new clients, and the gate applies new locks.
 // It may wait a second for other peers.
 func (g *Guard) Recheck(grant proxy.Grant, publish bool) error {
 	switch {
