@@ -121,6 +121,7 @@ func moveEncoder(f *fleet, encoder proxy.Session) {
 	encoder.End(proxy.ErrPublisherLost)
 	time.Sleep(3 * time.Second)
 	f.c.perform("key=anna")
+	time.Sleep(time.Second)
 	f.a.cutOff()
 }
 

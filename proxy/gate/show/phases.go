@@ -101,13 +101,16 @@ func (r *Register) End(ctx context.Context, stream lb.Stream) {
 
 	record := r.read(keyOf(stream))
 	if record.Phase == OnAir || record.Phase == Free {
-		r.offer(ctx, record.enter(InBreak, time.Now()))
+		r.offerBreak(ctx, record)
 	}
 
 	stored := r.stored(record.key)
 	isRecent := stored.Value != "" && time.Since(stored.Written()) < time.Hour
 	if !isRecent && !r.isFull() {
-		r.offer(ctx, row{key: record.key, value: cmp.Or(record.start, unnamed)})
+		start := row{key: record.key, value: cmp.Or(record.start, unnamed)}
+		r.hear(start)
+
+		go r.write(context.WithoutCancel(ctx), start, stored.Revision) //nolint:errcheck // another peer has written it, or the next show has begun
 	}
 }
 

@@ -65,6 +65,11 @@ func (r *Register) read(key string) Record {
 	return parseRecord(key, r.get(key), r.get(key+stateSuffix))
 }
 
+// logged is read without the rows that the log has not taken.
+func (r *Register) logged(key string) Record {
+	return parseRecord(key, r.stored(key).Value, r.stored(key+stateSuffix).Value)
+}
+
 // Latest returns the show in the record of a stream.
 func (r *Register) Latest(stream lb.Stream) Show {
 	if !r.HasShows() {
@@ -124,7 +129,7 @@ func (r *Register) HasUnloggedEncoder(stream lb.Stream) bool {
 		return false
 	}
 
-	logged := parseRecord(known.key, r.stored(known.key).Value, r.stored(known.key+stateSuffix).Value)
+	logged := r.logged(known.key)
 
 	return known.ID != logged.ID && (known.Encoder == "" || known.Encoder != logged.Encoder)
 }

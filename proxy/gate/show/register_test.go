@@ -1,6 +1,7 @@
 package show_test
 
 import (
+	"context"
 	"log/slog"
 	"slices"
 	"testing"
@@ -79,6 +80,39 @@ func TestRecordKeepsItsStoredForm(t *testing.T) {
 			if phase := shows.RecordOf(stream).Phase; phase != step.phase || !slices.Equal(values, []string{"946684800000", step.row}) {
 				t.Errorf("the rows are %q, in the phase %q; want %q", values, phase, step.row)
 			}
+		}
+	})
+}
+
+// slowStore takes half a second for each write.
+type slowStore struct{ lb.Store }
+
+func (s slowStore) WriteItems(ctx context.Context, writes ...lb.ItemWrite) error {
+	time.Sleep(time.Second / 2)
+
+	return s.Store.WriteItems(ctx, writes...)
+}
+
+func TestBreakOutlastsAnEarlierRowThatIsStillOnItsWay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := shared.New(shared.Config{Schema: show.Tables()})
+		log := local.New(local.Config{Peer: "p", Store: store})
+		defer func() { _ = log.Close() }()
+
+		stream := lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "cam"}
+		shows := show.NewRegister(slowStore{store}, allGuarded{}, slog.New(slog.DiscardHandler))
+		shows.Begin(t.Context(), stream, "anna")
+		time.Sleep(time.Minute)
+
+		shows.Claim(t.Context(), stream, "anna")
+		time.Sleep(time.Millisecond)
+		shows.End(t.Context(), stream)
+		time.Sleep(time.Minute)
+		_ = shows.LogJob().Do(t.Context())
+
+		other := show.NewRegister(store, allGuarded{}, slog.New(slog.DiscardHandler))
+		if phase := other.RecordOf(stream).Phase; phase != show.InBreak {
+			t.Errorf("another peer has the phase %q", phase)
 		}
 	})
 }

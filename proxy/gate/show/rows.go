@@ -54,14 +54,16 @@ func (r *Register) setLater(ctx context.Context, next row) {
 	go r.set(context.WithoutCancel(ctx), next)
 }
 
-// offer is setLater for a row that each peer may write at about the same time. The first one counts.
-func (r *Register) offer(ctx context.Context, next row) {
+// offerBreak is setLater for a break, which each peer notes at about the same time. The first one counts.
+func (r *Register) offerBreak(ctx context.Context, of Record) {
+	next := of.enter(InBreak, time.Now())
 	revision := r.stored(next.key).Revision
 	r.hear(next)
 
 	go func() {
-		err := r.write(context.WithoutCancel(ctx), next, revision)
-		if errors.Is(err, lb.ErrConflict) {
+		_ = r.write(context.WithoutCancel(ctx), next, revision) // LogJob tries again
+
+		if r.logged(of.key).Phase == InBreak {
 			r.pending.CompareAndDelete(next.key, next.value)
 		}
 	}()
