@@ -70,12 +70,28 @@ func publishedOrigin(t *testing.T) string {
 	return fmt.Sprintf("origins: [{id: o, rtmp: %q, http: %q}]\n", origin.RTMP(), origin.HTTP())
 }
 
+// listingOrigin is publishedOrigin with an API. The peers then know that no show of a missing member can be on air there.
+func listingOrigin(t *testing.T) string {
+	t.Helper()
+
+	origin := origintest.Start(t, origintest.Config{ListStreams: true})
+	publishPattern(t, origin.RTMP(), "cam")
+
+	return fmt.Sprintf("origins: [{id: o, rtmp: %q, http: %q, api: %q}]\n", origin.RTMP(), origin.HTTP(), origin.API())
+}
+
+func awaitFound(t *testing.T, p *peertest.Peer) {
+	t.Helper()
+
+	waittest.Eventually(t, "the stream is found", func() bool { return p.Placements(t)["live/cam"].Publishing })
+}
+
 func TestViewerWithAnExpiredAddressOutlivesItsPeer(t *testing.T) {
 	t.Parallel()
-	config := publishedOrigin(t) + accessRules
+	config := listingOrigin(t) + accessRules
 	survivor := peertest.Start(t, peertest.Options{Config: config, Flags: []string{"-bootstrap-expect", "1"}})
 	first := peertest.Start(t, peertest.Options{Node: "peer2", Config: config, Flags: []string{"-non-voter", "-retry-join", survivor.Gossip}})
-	first.AwaitOrigins(t, 1)
+	awaitFound(t, first)
 	signed := signAt(t, survivor, "live/cam", "-for", "6s")
 	play := func(p *peertest.Peer, ext, client string) error {
 		return admitted(t, "http://"+p.HTTP+"/live/cam"+ext+"?"+signed.Query, http.Header{"X-Forwarded-For": {client}})
@@ -96,11 +112,11 @@ func TestViewerWithAnExpiredAddressOutlivesItsPeer(t *testing.T) {
 func TestPeerThatStopsPassesOnItsViewersWithExpiredAddresses(t *testing.T) {
 	t.Parallel()
 
-	config := publishedOrigin(t) + accessRules
+	config := listingOrigin(t) + accessRules
 	leader := peertest.Start(t, peertest.Options{Config: config, Flags: []string{"-bootstrap-expect", "1"}})
 	join := func(node string) *peertest.Peer {
 		p := peertest.Start(t, peertest.Options{Node: node, Config: config, Flags: []string{"-non-voter", "-retry-join", leader.Gossip}})
-		p.AwaitOrigins(t, 1)
+		awaitFound(t, p)
 
 		return p
 	}

@@ -142,7 +142,7 @@ func (r *reader) protectStreams() {
 	r.follow("## Rules")
 	r.follow("## Signed addresses")
 	signed := r.copyOut(`(rtmp://\S+)`)
-	r.follow("### Keep guests in when the encoder has a hiccup")
+	r.follow("### Keep guests in when the encoder stops for a moment")
 
 	r.serveHook("banned")
 	r.follow("## Hooks")

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 )
@@ -94,7 +95,8 @@ func (d *diary) noteEnd(err error) {
 	defer d.mu.Unlock()
 
 	d.attempts++
-	if !errors.Is(err, errOffAir) {
+	// A closed port knows no stream, and a peer can be back between two requests of the twin.
+	if !errors.Is(err, errOffAir) && !errors.Is(err, syscall.ECONNREFUSED) {
 		d.setbacks = append(d.setbacks, setback{at: time.Now(), cause: err.Error()})
 	}
 }
