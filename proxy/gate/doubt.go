@@ -234,12 +234,12 @@ func (g *Gate) unknownShows(ctx context.Context, streams []lb.Stream) (unknown [
 	case g.remote != nil:
 		return g.unknownUpstream(ctx, streams)
 	default:
-		return g.members.Unknown(ctx, slices.DeleteFunc(slices.Clone(streams), g.hasNoShows))
+		return g.members.Unknown(ctx, slices.DeleteFunc(slices.Clone(streams), g.bypassesPeers))
 	}
 }
 
-// hasNoShows reports whether a stream has always reached its origin without srsx.
-func (g *Gate) hasNoShows(stream lb.Stream) bool {
+// bypassesPeers reports whether a stream has always reached its origin without srsx.
+func (g *Gate) bypassesPeers(stream lb.Stream) bool {
 	placement, _, _ := g.host.Balancer().Lookup(stream)
 
 	return placement.Found() && g.shows.Latest(stream) == show.Show{}

@@ -22,9 +22,14 @@ var errShowIsPast = fmt.Errorf("%w (another encoder has begun that)", proxy.ErrN
 // BeginShow must follow [Client.AwaitTurn]. It begins a show, unless the encoder continues one, and waits until the
 // viewers of the last one have been checked. It reports whether it has.
 func (c *Client) BeginShow(ctx context.Context) bool {
-	c.hasBegunShow = c.mayBegin && c.gate.beginShow(ctx, c.entry)
+	c.hasBegunShow = c.mayBegin && c.gate.hasShows(c.entry.Request.Stream) && c.gate.beginShow(ctx, c.entry)
 
 	return c.hasBegunShow
+}
+
+// hasShows reports whether a stream is guarded, or was so lately.
+func (g *Gate) hasShows(stream lb.Stream) bool {
+	return g.shows.IsGuarded(stream) || g.shows.Latest(stream) != show.Show{}
 }
 
 func (g *Gate) beginShow(ctx context.Context, e *sessions.Entry) bool {
@@ -66,7 +71,7 @@ func (g *Gate) joinLatestShow(e *sessions.Entry) {
 
 // NoteAccepted is for an encoder that its origin has accepted. Repeat it, because a stream may be locked on air.
 func (c *Client) NoteAccepted(ctx context.Context) {
-	if c.gate.CheckEncoder(c.entry) == nil {
+	if c.gate.hasShows(c.entry.Request.Stream) && c.gate.CheckEncoder(c.entry) == nil {
 		c.gate.claimShow(ctx, c.entry)
 	}
 }

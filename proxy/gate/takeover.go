@@ -66,11 +66,7 @@ func (c *Client) IsContested() bool { return c.isContested }
 func (c *Client) CheckHandover() error {
 	g := c.gate
 	req := &c.entry.Request
-	if !g.isHandedOver() || req.Permit != nil {
-		return nil
-	}
-
-	if g.shows.IsGuarded(req.Stream) || g.shows.Latest(req.Stream).ID != "" {
+	if g.isHandedOver() && req.Permit == nil && g.hasShows(req.Stream) {
 		return proxy.ErrShutdown
 	}
 
