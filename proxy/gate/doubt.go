@@ -233,9 +233,14 @@ func (g *Gate) unknownShows(ctx context.Context, streams []lb.Stream) (unknown [
 		return slices.DeleteFunc(slices.Clone(streams), func(s lb.Stream) bool { return !g.upstream.IsInDoubt(s) }), true
 	case g.remote != nil:
 		return g.unknownUpstream(ctx, streams)
-	default:
-		return g.members.Unknown(ctx, slices.DeleteFunc(slices.Clone(streams), g.bypassesPeers))
 	}
+
+	unknown, isUrgent = g.members.Unknown(ctx, slices.DeleteFunc(slices.Clone(streams), g.bypassesPeers))
+	if g.isHandedOver() { // a hot restart has cut the question off
+		return nil, false
+	}
+
+	return unknown, isUrgent
 }
 
 // bypassesPeers reports whether a stream has always reached its origin without srsx.

@@ -270,8 +270,9 @@ func TestOldProcessKeepsItsGuestsAndTakesNoNewEncoder(t *testing.T) {
 		guest := f.b.watch(old)
 		time.Sleep(10 * time.Second)
 
+		f.b.cutOff() // the new process takes its place, while a question is on its way
+		time.Sleep(time.Second)
 		f.b.SetBalancer(handedOver{f.log})
-		f.b.cutOff() // the new process has taken its place
 		time.Sleep(time.Minute)
 		f.requireEnd("a connected guest", guest, nil)
 		f.b.watch("key=k")
